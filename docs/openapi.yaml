@@ -794,6 +794,7 @@ paths:
       operationId: showTask
       tags: [tasks]
       summary: Show a task.
+      description: Users without `api` get `***` in place of the keys in scripts and vars, here as in lists, versions and templates.
       parameters:
       - {$ref: '#/components/parameters/scriptFormat'}
       - {$ref: '#/components/parameters/dotView'}

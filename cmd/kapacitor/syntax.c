@@ -155,9 +155,10 @@ static const struct kap_syntax files[] = {
                  "cannot be read, or a node fails for each point that reaches it. Errors in from().where() are only "
                  "reported." },
     { "apply", "Make the server match a directory of definitions.", "DIR", "-plan site", .values = "<files>" },
-    { "export", "Write the server's definitions to a directory for apply.", "DIR",
-      "-services -secret-files secrets site", .values = "<files>",
-      .details = "Users and the settings in kapacitor.conf are not exported." },
+    { "export", "Write the server's definitions to a directory for apply.", "DIR", "-services site",
+      .values = "<files>",
+      .details =
+          "Keys go into DIR/secrets, which Git ignores. Users and the settings in kapacitor.conf are not exported." },
     { "convert", "Convert an alertmanager.yml to a directory for apply.", "FILE DIR", "alertmanager.yml site",
       .values = "<files>", .details = "The exit code is 1 if there are errors, and 3 if settings are lost." },
     { 0 },

@@ -11,6 +11,7 @@ sources += files(
     'rule_facts.c',
     'run.c',
     'script.c',
+    'secrets.c',
     'start.c',
     'tables.c',
     'task.c',

@@ -98,7 +98,12 @@ class Converting(unittest.TestCase):
         return output
 
     def read_site(self):
-        return {str(path.relative_to(self.site))[:-5]: yaml.safe_load(path.read_text()) for path in self.site.glob('*/*')}
+        """The secrets that `convert` has moved to files of their own are in place."""
+        def resolve(value):
+            if isinstance(value, dict) and value.get('secret-file', '').startswith('../secrets/'):
+                return (self.site / value['secret-file'][3:]).read_text().removesuffix('\n')
+            return {key: resolve(child) for key, child in value.items()} if isinstance(value, dict) else value
+        return {str(path.relative_to(self.site))[:-5]: resolve(yaml.safe_load(path.read_text())) for path in self.site.glob('*/*.yaml')}
 
 
 def list_mappings(value, key=''):

@@ -76,7 +76,7 @@ class Files(unittest.TestCase):
         self.assertEqual((self.dir / 'handlers/hook.yaml').read_text(), FILES['handlers/hook.yaml'])
         contacts = [{'kind': 'ntfy', 'options': {'topic': topic}} for topic in ('hush-new', 'hush-file')]
         self.server.post('/oncall/people', {'id': 'ann', 'contacts': contacts})
-        self.assertIn('none for the secret in topic', self.run_client('export', '-force', 'a', code=3))
+        self.assertIn('none for the secret in topic', self.run_client('export', '-force', '-plain-secrets', 'a', code=3))
         self.run_client('export', '-force', '-secret-files', 'keys', 'a')
         self.assertEqual(self.find_plain_secrets('a') + self.find_plain_secrets('site'), [])
         self.assertIn('4 unchanged', self.run_client('apply', 'a'))

@@ -231,7 +231,7 @@ class Secrets(unittest.TestCase):
         self.assertGreater(len(self.quoted), 45)
 
     def search_responses(self, handlers):
-        for path in re.findall(r'(?m)^\| `(\S+)` \| GET \| .*`read_api`', PERMISSIONS):
+        for path in re.findall(r'(?m)^\| `(\S+)` \| .*`read_api` \| GET', PERMISSIONS):
             if not ENDLESS.search(path):
                 self.assert_no_secret(path, self.request('reader:pw', 'GET', path)[1])
         alert = 'alertmanager/' + self.read('/alerts/events')['events'][0]['id']
@@ -241,12 +241,12 @@ class Secrets(unittest.TestCase):
             self.read(path)
 
     def search_export(self):
-        self.assertIn('exported', self.run_client('export', '-secret-files', 'keys', 'exported'))
+        self.assertIn('exported', self.run_client('export', 'exported'))
         for file in (self.server.folder / 'exported').glob('*/*'):
-            self.assert_no_secret(file.name, file.read_text())
+            if file.parent.name != 'secrets':
+                self.assert_no_secret(file.name, file.read_text())
 
     def search_plans(self):
-        """Scripts get secrets only now, because readers and exports have the whole script."""
         for version in 'second', 'third':
             header, key, url = (self.plant(f'{version} script', name) for name in ('header', 'key', 'url'))
             url = url.replace('hooks/', '{{ .Name }}?tags=a,b&sig=')

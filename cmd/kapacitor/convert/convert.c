@@ -10,6 +10,7 @@
 #include "base/system/files.h"
 #include "commands.h"
 #include "config/definitions/references.h"
+#include "definitions/secrets.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -167,13 +168,14 @@ static enum kap_status check_paths(struct conversion *cv, const char *dir, struc
     return KAP_OK;
 }
 
-/* Writes the output files below `dir`, and removes the remaining files of an earlier conversion. */
+/* Writes the output files and their secrets below `dir`, and removes the remaining files of an earlier conversion. */
 static enum kap_status write_files(struct conversion *cv, const char *dir, struct kap_error *err)
 {
     struct kap_str name;
     KAP_TRY(check_paths(cv, dir, err));
     for (size_t i = 0; i < KAP_COUNT(folders); i++)
         KAP_TRY(kap_make_folder(kap_arena_printf(cv->arena, "%s/%s", dir, folders[i]), 0700, err));
+    KAP_TRY(secrets_move_out(dir, cv->files, err));
     for (void *it = json_object_iter(cv->files); it; it = json_object_iter_next(cv->files, it)) {
         const char *path = kap_arena_printf(cv->arena, "%s/%s", dir, json_object_iter_key(it));
         const struct planned_handler *h = kap_map_get(cv->handlers_by_path, kap_str(json_object_iter_key(it)));

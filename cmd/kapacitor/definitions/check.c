@@ -190,6 +190,8 @@ static void check_script(struct script_file *f, const struct kap_tick_vars *vars
     struct kap_error err;
     enum kap_status st = kap_program_read_file(f->path, &f->text, &err);
     if (st == KAP_OK)
+        st = kap_references_resolve_script(&f->text, NULL, &err);
+    if (st == KAP_OK)
         st = kap_tick_parse(kap_buf_str(&f->text), &script, &err);
     if (st == KAP_OK) {
         st = evaluate_script(f, script, vars, &hint, &err);
@@ -337,7 +339,7 @@ static enum kap_status add_yaml_file(struct check_run *r, const char *path, stru
     if (json_object_get(first, "template-id") || json_object_get(first, "script")) {
         KAP_TRY(kap_task_file_read(text, &task, err));
         add_task(r, path, task);
-        return kap_references_resolve(json_object_get(task, "vars"), NULL, err);
+        return kap_references_resolve_rule(task, NULL, err);
     } else if (!json_object_get(first, "kind") && is_in_folder(path, "config")) {
         return apply_check_file("config", path, err);
     } else if (json_object_get(first, "windows") || is_in_folder(path, "silences")) {

@@ -55,6 +55,7 @@ static enum kap_status put_script(json_t *body, const char *path, struct kap_err
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     KAP_TRY(kap_program_read_file(path, &text, err));
+    KAP_TRY(kap_references_resolve_script(&text, path, err));
     if (json_object_set_new(body, "script", json_stringn(text.n ? text.p : "", text.n)) != 0)
         return kap_fail(err, KAP_EINVAL, "%s is not valid UTF-8", path);
     return KAP_OK;
@@ -95,7 +96,7 @@ static enum kap_status put_task_file(json_t *body, const char *path, const char 
     json_object_update(body, tree);
     json_object_del(body, "id");
     json_decref(tree);
-    KAP_TRY(kap_references_resolve(json_object_get(body, "vars"), path, err));
+    KAP_TRY(kap_references_resolve_rule(body, path, err));
     return same ? KAP_OK : kap_fail(err, KAP_EINVAL, "Task id given on command line does not match id in %s", path);
 }
 

@@ -11,6 +11,7 @@
 #include "base/memory/mem.h"
 #include "base/encoding/percent.h"
 #include "base/encoding/yaml.h"
+#include "config/definitions/references.h"
 #include "client/program.h"
 #include "commands.h"
 #include "config/definitions/handlers.h"
@@ -118,7 +119,10 @@ static enum kap_status evaluate_script(struct kap_tick_script *script, bool is_t
 static enum kap_status read_script(struct kap_str text, bool is_task, json_t *body, struct kap_error *err)
 {
     struct kap_tick_script *script;
-    KAP_TRY(kap_tick_parse(text, &script, err));
+    KAP_AUTO_BUF struct kap_buf with_placeholders = { 0 };
+    kap_buf_add(&with_placeholders, text);
+    KAP_TRY(kap_references_resolve_script(&with_placeholders, NULL, err));
+    KAP_TRY(kap_tick_parse(kap_buf_str(&with_placeholders), &script, err));
     const struct kap_dbrp *dbrps;
     const size_t n = kap_tick_dbrps(script, &dbrps);
     bool needs_dbrp = true;

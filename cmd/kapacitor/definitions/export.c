@@ -12,6 +12,7 @@
 #include "base/system/files.h"
 #include "commands.h"
 #include "definitions/apply.h"
+#include "definitions/export_services.h"
 #include "definitions/rules.h"
 #include "definitions/secrets.h"
 
@@ -32,7 +33,8 @@ static enum kap_status make_dir(const char *path, struct kap_error *err)
     return KAP_OK;
 }
 
-/* Writes a file that only its owner can read, because handlers, contacts and scripts contain the keys of services. */
+/* Writes a file that only its owner can read, because it may have private data, or with -plain-secrets the keys of
+ * services. */
 static enum kap_status write_file(const char *path, struct kap_str text, struct kap_error *err)
 {
     FILE *f = kap_create_private(path);
@@ -72,8 +74,8 @@ static enum kap_status make_folders(const char *dir, const struct definitions *a
     return KAP_OK;
 }
 
-/* Fails if the user may only read. The server hides options and the addresses of calendars from such a user, and
- * applying the exported files would delete them. Kapacitor 1.x has neither /me nor such users. */
+/* Fails if the user may only read. The server hides options, keys in scripts and the addresses of calendars from such a
+ * user, and applying the exported files would delete them. Kapacitor 1.x has neither /me nor such users. */
 static enum kap_status require_full_access(struct kap_client *c, struct kap_error *err)
 {
     json_t *me = NULL;
@@ -81,8 +83,9 @@ static enum kap_status require_full_access(struct kap_client *c, struct kap_erro
     const bool is_reader = json_is_false(json_object_get(me, "may-change"));
     json_decref(me);
     if (is_reader)
-        return kap_fail(err, KAP_EDENIED,
-                        "the export would lack the options of handlers and contacts: it needs the permission api");
+        return kap_fail(
+            err, KAP_EDENIED,
+            "the export would lack keys, and the options of handlers and contacts: it needs the permission api");
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
@@ -96,16 +99,13 @@ struct export_run {
     json_t *files;
 };
 
-/* Adds the server's schedules, people and silences to `all`. If there are handlers, inhibitions, people or schedules,
- * fails unless the user may see their secrets. */
+/* Adds the server's schedules, people and silences to `all`, and sorts it. */
 static enum kap_status fetch_on_call_and_silences(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
     KAP_TRY(definitions_add_on_call(c, DEFINITION_SCHEDULE, true, all, err));
     KAP_TRY(definitions_add_on_call(c, DEFINITION_PERSON, true, all, err));
     definitions_sort(all);
-    const bool may_have_secrets = all->n && all->v[all->n - 1].kind >= DEFINITION_HANDLER;
-    KAP_TRY(definitions_add_silences(c, all, err));
-    return may_have_secrets ? require_full_access(c, err) : KAP_OK;
+    return definitions_add_silences(c, all, err);
 }
 
 /* Returns true if the definition in the existing `file` equals the server's definition `d`. Such a file is not
@@ -252,14 +252,16 @@ static int export_definitions(struct kap_client *c, const struct kap_command *se
     const char *dir = apply_parse_arguments(self, args, n, &code);
     if (!dir)
         return code;
-    if (options.secrets.folder && options.secrets.env_file)
-        return kap_command_usage_error("Only one of -secret-files and -secret-env can be given.");
+    if ((options.secrets.folder != NULL) + (options.secrets.env_file != NULL) + options.secrets.is_plain > 1)
+        return kap_command_usage_error("Only one of -secret-files, -secret-env and -plain-secrets can be given.");
     struct export_run r = { dir };
     struct kap_error err;
     if (definitions_fetch(c, &r.on_server, &err) != KAP_OK)
         return kap_program_report_error(&err);
     r.files = json_object();
     enum kap_status st = fetch_on_call_and_silences(c, &r.on_server, &err);
+    if (st == KAP_OK)
+        st = require_full_access(c, &err);
     if (st == KAP_OK && options.with_services)
         st = services_fetch(c, dir, &r.services, &err);
     if (st == KAP_OK)
@@ -282,7 +284,9 @@ static const struct kap_flag export_flags[] = {
     { KAP_FLAG_STRING, "secret-env", &options.secrets.env_file,
       "Refer to variables for secrets, and append these to this file as NAME='value'." },
     { KAP_FLAG_STRING, "secret-files", &options.secrets.folder,
-      "Refer to files for secrets, and write these into this folder." },
+      "Write the files with the secrets into this folder, instead of DIR/" SECRETS_FOLDER "." },
+    { KAP_FLAG_BOOL, "plain-secrets", &options.secrets.is_plain,
+      "Leave the secrets in the definitions, for a program that cannot read references." },
     { 0 },
 };
 

@@ -13,18 +13,33 @@
 #include "server/audit/hide.h"
 #include "tasks/load_directory/compare.h"
 
-json_t *secrets_find_part(const struct definition *d)
+/* Returns the part of the body in which references are allowed outside a script, such as a task's vars or a handler's
+ * options, or NULL if there is none. The result is borrowed. */
+static json_t *find_part(const struct definition *d)
 {
     if (d->kind == DEFINITION_HANDLER || d->kind == DEFINITION_TASK)
         return json_object_get(d->body, d->kind == DEFINITION_TASK ? "vars" : "options");
     return d->kind == DEFINITION_PERSON || d->kind == DEFINITION_SCHEDULE ? d->body : NULL;
 }
 
+bool secrets_has_references(const struct definition *d)
+{
+    json_auto_t *in_script = kap_references_list_in_script(kap_json_get_str(d->body, "script"));
+    return json_array_size(in_script) || kap_has_references(find_part(d));
+}
+
+/* Replaces the references in the body by their secrets, or by placeholders if `path` is NULL. */
+static enum kap_status resolve_body(struct definition *d, const char *path, struct kap_error *err)
+{
+    return d->kind <= DEFINITION_TASK ? kap_references_resolve_rule(d->body, path, err)
+                                      : kap_references_resolve(find_part(d), path, err);
+}
+
 enum kap_status secrets_insert_placeholders(struct definition *d, struct kap_error *err)
 {
-    if (kap_has_references(secrets_find_part(d)))
+    if (secrets_has_references(d))
         d->unresolved_body = json_deep_copy(d->body);
-    return kap_references_resolve(secrets_find_part(d), NULL, err);
+    return resolve_body(d, NULL, err);
 }
 
 void secrets_resolve_all(struct definitions *all)
@@ -36,7 +51,7 @@ void secrets_resolve_all(struct definitions *all)
             continue;
         json_decref(d->body);
         d->body = json_deep_copy(d->unresolved_body);
-        if (kap_references_resolve(secrets_find_part(d), d->path, &err) != KAP_OK) {
+        if (resolve_body(d, d->path, &err) != KAP_OK) {
             d->error = kap_strdup(err.msg);
             json_decref(d->body);
             d->body = NULL;
@@ -190,7 +205,7 @@ bool secrets_compare_definitions(const struct definition *wanted, const struct d
     after.body = shown[WANTED];
     after.template_script = NULL;
     (void)definition_is_same(&after, &before, margin, &with_urls);
-    kap_audit_hide_urls(kap_buf_str(&with_urls), diff);
+    kap_text_hide_urls(kap_buf_str(&with_urls), diff);
     if (count_new_lines(real) > count_new_lines(shown))
         kap_buf_addf(diff, "%sscript: (new secret)\n", margin);
     json_decref(real[WANTED]);
@@ -210,7 +225,7 @@ static void describe_member(json_t *real[2], const char *key, bool is_item, stru
         KAP_AUTO_FREE char *text = json_dumps(is_item ? json_array_get(member, 0) : member,
                                               JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS);
         kap_buf_adds(out, side == WANTED ? " -> " : "");
-        kap_audit_hide_urls(kap_str(text ? text : "(none)"), out);
+        kap_text_hide_urls(kap_str(text ? text : "(none)"), out);
         json_decref(real[side]);
         json_decref(shown[side]);
     }

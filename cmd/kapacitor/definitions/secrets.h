@@ -7,11 +7,11 @@
 #define KAP_CMD_KAPACITOR_SECRETS_H
 
 #include "definitions/definitions.h"
-#include "definitions/export_services.h"
 
-/* Returns the part of the body in which references are allowed, such as a task's vars or a handler's options, or NULL
- * if there is none. The result is borrowed. */
-json_t *secrets_find_part(const struct definition *d);
+struct services; /* definitions/export_services.h */
+
+/* Returns true if the body has a reference in a place where one is allowed. */
+bool secrets_has_references(const struct definition *d);
 /* Replaces the references in a body that has just been read by placeholders, and keeps the original in
  * `unresolved_body`. A placeholder is a text that stands in for the secret until that is read. */
 enum kap_status secrets_insert_placeholders(struct definition *d, struct kap_error *err);
@@ -35,15 +35,22 @@ bool secrets_is_masked(const json_t *value);
 /* Returns true if the value is a URL that may contain a login or a key. */
 bool secrets_is_private_url(const json_t *v);
 
+/* The folder of a directory that gets its secrets by default, and that Git ignores. */
+#define SECRETS_FOLDER "secrets"
+
 /* Where `export` writes secrets: into a folder with one file each, or into a file of environment variables. If both are
- * NULL, new secrets stay in the definitions. */
+ * NULL, they go into SECRETS_FOLDER, or with `is_plain` new ones stay in the definitions. */
 struct secret_locations {
     const char *folder, *env_file;
+    bool is_plain;
 };
 /* Replaces the secrets in the server's definitions `all` by references, and writes the new secrets to their location.
  * `present` has the definitions that are already in the directory `dir`, whose references are kept where possible.
  * The options of the `services` are treated likewise. Implemented in export_secrets.c. */
 enum kap_status secrets_export(const char *dir, struct secret_locations locations, const struct definitions *present,
                                struct definitions *all, const struct services *services, struct kap_error *err);
+/* Does the same for `convert`, with SECRETS_FOLDER. `files` maps paths in handlers/ and config/ of `dir` to their
+ * contents. The references that these already have stay. */
+enum kap_status secrets_move_out(const char *dir, json_t *files, struct kap_error *err);
 
 #endif

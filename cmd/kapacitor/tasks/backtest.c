@@ -9,6 +9,7 @@
 #include "base/time/duration.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "config/definitions/references.h"
 #include "client/output/format_backtest.h"
 #include "commands.h"
 #include "server/registry.h"
@@ -113,6 +114,7 @@ static enum kap_status read_script(struct rules *r, size_t i, const char *path, 
 {
     const char *slash = strrchr(path, '/');
     KAP_TRY(kap_program_read_file(path, &r->texts[i], err));
+    KAP_TRY(kap_references_resolve_script(&r->texts[i], NULL, err));
     r->scripts[i] = (struct kap_backtest_script){ .name = kap_str(slash ? slash + 1 : path),
                                                   .text = kap_buf_str(&r->texts[i]) };
     return KAP_OK;

@@ -57,7 +57,7 @@ static void list_hints(void *ctx, struct kap_request *rq)
 {
     const struct kap_str task = kap_request_query(rq, "task");
     json_auto_t *proposal = task.n ? json_pack("{s:{s%:n}}", "tasks", task.p, task.n) : propose_stored_definitions(ctx);
-    json_auto_t *findings = kap_api_validate_with_data(ctx, proposal), *response = json_pack("{s:[]}", "hints");
+    json_auto_t *findings = kap_api_validate_with_data(ctx, rq, proposal), *response = json_pack("{s:[]}", "hints");
     json_t *hints = json_object_get(response, "hints");
     if (task.n == 0)
         add_failed_handlers(ctx, rq, hints);

@@ -11,11 +11,13 @@
 #include "api/v1/validation.h"
 #include "base/daemon/actor.h"
 #include "base/encoding/json_member.h"
+#include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
 #include "stream/engine/outputs.h"
 #include "stream/runtime/stats.h"
 #include "tasks/offline/replay/replay.h"
 #include "tasks/load_directory/file_keys.h"
+#include "tasks/secrets.h"
 #include "tasks/task.h"
 
 /* The keys that the JSON body of a template may have. */
@@ -60,6 +62,72 @@ static bool require_id(struct kap_request *rq, const char *what)
     return false;
 }
 
+/* --- Hiding secrets from readers --- */
+
+static bool is_field_selected(const struct kap_task_view *view, const char *field)
+{
+    for (size_t i = 0; i < view->nfields; i++)
+        if (kap_str_is(view->fields[i], field))
+            return true;
+    return false;
+}
+
+/* Adds the script to the fields of a reader's list that has only the vars, because it says which of them are secret.
+ * Returns whether it has done so. */
+static bool add_script_field(struct kap_request *rq, struct kap_task_view *view)
+{
+    if (!kap_request_is_reader(rq) || !is_field_selected(view, "vars") || is_field_selected(view, "script"))
+        return false;
+    struct kap_str *fields = KAP_ARENA_ARRAY(kap_request_arena(rq), struct kap_str, view->nfields + 1);
+    memcpy(fields, view->fields, view->nfields * sizeof *fields);
+    fields[view->nfields++] = KAP_STR("script");
+    view->fields = fields;
+    return true;
+}
+
+/* Hides the keys in the URLs that a message quotes. `message` may be NULL. */
+static void hide_in_message(json_t *message)
+{
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    kap_text_hide_urls(kap_json_text(message), &shown);
+    if (shown.n)
+        json_string_setn_nocheck(message, shown.p, shown.n);
+}
+
+static void hide_in_definition(json_t *definition, bool drops_script)
+{
+    const json_t *warnings = json_object_get(definition, "warnings");
+    kap_rule_hide_secrets(definition);
+    hide_in_message(json_object_get(definition, "error"));
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        hide_in_message(json_array_get(warnings, i));
+    if (drops_script)
+        json_object_del(definition, "script");
+}
+
+/* Hides the secrets in the response, if it is for a user who may only read. The response is a task, a template, a
+ * version, or a list under the key `list`. It is changed afterwards, because it may come from another member, which
+ * does not know the user. */
+static void hide_from_reader(struct kap_request *rq, const char *list, bool drops_script)
+{
+    struct kap_buf *out = kap_request_out(rq);
+    json_auto_t *response = NULL;
+    struct kap_error err;
+    if (!kap_request_is_reader(rq) || out->n == 0)
+        return;
+    if (kap_json_read_leniently(kap_buf_str(out), &response, &err) != KAP_OK) {
+        kap_reply_error(rq, 500, "the secrets in the response cannot be hidden");
+        return;
+    }
+    const json_t *items = list ? json_object_get(response, list) : NULL;
+    hide_in_definition(response, false);
+    for (size_t i = 0; i < json_array_size(items); i++)
+        hide_in_definition(json_array_get(items, i), drops_script);
+    KAP_AUTO_FREE char *text = json_dumps(response, JSON_INDENT(4));
+    kap_buf_reset(out);
+    kap_buf_adds(out, text ? text : "{}");
+}
+
 /* --- Tasks --- */
 
 /* Responds to the creation or update of a task, and adds the findings of its validation as warning headers. The ID is
@@ -73,14 +141,6 @@ static void send_change_result(const struct kap_api *api, struct kap_request *rq
         kap_reply_validation(api, rq, "tasks", kap_json_get_str(task, "id"), json_null());
     json_decref(task);
     send_result(rq, st, err);
-}
-
-static bool is_field_selected(const struct kap_task_view *view, const char *field)
-{
-    for (size_t i = 0; i < view->nfields; i++)
-        if (kap_str_is(view->fields[i], field))
-            return true;
-    return false;
 }
 
 static void list_tasks(void *ctx, struct kap_request *rq)
@@ -99,7 +159,9 @@ static void list_tasks(void *ctx, struct kap_request *rq)
         view.cluster_facts_ctx = activity = cluster_activity_new(api, kap_request_is_from_member(rq));
         view.find_cluster_facts = cluster_activity_get_facts;
     }
+    const bool drops_script = add_script_field(rq, &view);
     send_result(rq, kap_task_list(api->tasks, &view, kap_request_out(rq), &err), &err);
+    hide_from_reader(rq, "tasks", drops_script);
     if (activity)
         cluster_activity_free(activity);
 }
@@ -182,6 +244,7 @@ static bool show_versions(const struct kap_api *api, struct kap_request *rq, siz
         kap_reply_error(rq, 400, "the number of a version is wanted after versions/");
     else
         send_result(rq, kap_task_versions(api->tasks, id, number, kap_request_out(rq), &err), &err);
+    hide_from_reader(rq, NULL, false);
     return true;
 }
 
@@ -203,30 +266,36 @@ static void show_replayed_task(const struct kap_api *api, struct kap_request *rq
     kap_task_stats_done(&stats);
 }
 
-static void show_task(void *ctx, struct kap_request *rq)
+/* GET /tasks/ID: responds with the task, as a member that runs it sees it. */
+static void show_definition(const struct kap_api *api, struct kap_request *rq, struct kap_str id)
 {
-    const struct kap_api *api = ctx;
-    const struct kap_str id = kap_request_tail(rq), replay = kap_request_query(rq, "replay-id");
-    const char *slash = memchr(id.p, '/', id.n);
+    const struct kap_str replay = kap_request_query(rq, "replay-id");
     struct kap_task_view view;
     struct kap_error err;
-    if (!require_id(rq, "task"))
-        return;
-    if (slash && show_versions(api, rq, (size_t)(slash - id.p)))
-        return;
-    if (slash && api->outputs)
-        show_output(api, rq, (size_t)(slash - id.p));
-    else if (!kap_task_exists(api->tasks, id))
+    if (!kap_task_exists(api->tasks, id))
         kap_reply_error(rq, 404, "no task exists");
     else if (!read_view(rq, &view) || !kap_query_word(rq, "warnings", "false", "true", &view.warnings) ||
-             !kap_query_word(rq, "cost", "false", "true", &view.cost))
-        return;
-    else if (kap_proxy_for_task(api, rq, id))
+             !kap_query_word(rq, "cost", "false", "true", &view.cost) || kap_proxy_for_task(api, rq, id))
         return;
     else if (replay.n > 0)
         show_replayed_task(api, rq, &view, replay);
     else
         send_result(rq, kap_task_show(api->tasks, id, &view, kap_request_out(rq), &err), &err);
+}
+
+static void show_task(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str id = kap_request_tail(rq);
+    const char *slash = memchr(id.p, '/', id.n);
+    if (!require_id(rq, "task") || (slash && show_versions(api, rq, (size_t)(slash - id.p))))
+        return;
+    if (slash && api->outputs) {
+        show_output(api, rq, (size_t)(slash - id.p));
+        return;
+    }
+    show_definition(api, rq, id);
+    hide_from_reader(rq, NULL, false);
 }
 
 static void update_task(void *ctx, struct kap_request *rq)
@@ -275,8 +344,11 @@ static void list_templates(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_task_view view;
     struct kap_error err;
-    if (read_list_view(rq, &view))
-        send_result(rq, kap_template_list(api->tasks, &view, kap_request_out(rq), &err), &err);
+    if (!read_list_view(rq, &view))
+        return;
+    const bool drops_script = add_script_field(rq, &view);
+    send_result(rq, kap_template_list(api->tasks, &view, kap_request_out(rq), &err), &err);
+    hide_from_reader(rq, "templates", drops_script);
 }
 
 static void create_template(void *ctx, struct kap_request *rq)
@@ -296,6 +368,7 @@ static void show_template(void *ctx, struct kap_request *rq)
     struct kap_error err;
     if (require_id(rq, "template") && read_view(rq, &view))
         send_result(rq, kap_template_show(api->tasks, kap_request_tail(rq), &view, kap_request_out(rq), &err), &err);
+    hide_from_reader(rq, NULL, false);
 }
 
 static void update_template(void *ctx, struct kap_request *rq)

@@ -31,7 +31,7 @@ struct kap_validation_site kap_api_get_validation_site(const struct kap_api *api
 }
 
 /* The input log is left alone while the disk fails, because reading it could hang. */
-json_t *kap_api_validate_with_data(const struct kap_api *api, const json_t *proposal)
+json_t *kap_api_validate_with_data(const struct kap_api *api, const struct kap_request *rq, const json_t *proposal)
 {
     KAP_AUTO_BUF struct kap_buf disk_problem = { 0 };
     struct kap_validation_site site = kap_api_get_validation_site(api);
@@ -40,6 +40,7 @@ json_t *kap_api_validate_with_data(const struct kap_api *api, const json_t *prop
         !kap_disk_describe_problem(api->disk, &disk_problem))
         survey = kap_survey_new(kap_input_log_folder(api->input_log), kap_clock_wall(api->clock) - SURVEYED_NS);
     site.survey = survey;
+    site.is_for_reader = kap_request_is_reader(rq);
     json_t *findings = kap_validate_proposal(&site, proposal);
     kap_survey_free(survey);
     return findings;
@@ -201,7 +202,7 @@ static void check_at_each_store(const struct kap_api *api, const struct kap_prom
  * instead of the latter, because they must not run their own queries with the store's credentials. */
 static json_t *validate_with_store(const struct kap_api *api, const struct kap_request *rq, const json_t *proposal)
 {
-    json_t *findings = kap_api_validate_with_data(api, proposal);
+    json_t *findings = kap_api_validate_with_data(api, rq, proposal);
     json_t *expressions = json_object_get(proposal, "expressions");
     const struct kap_prometheus_store *store = json_object_size(expressions) ? find_default_store(api) : NULL;
     if (store && kap_request_is_reader(rq))

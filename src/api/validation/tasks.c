@@ -10,6 +10,7 @@
 #include "stream/nodes/alert/alert_fields.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/outlines.h"
+#include "tasks/secrets.h"
 
 /* Adds a warning of the script's evaluation as a finding, with its position. */
 static void on_script_warning(void *ctx, int line, int character, const char *message)
@@ -121,8 +122,11 @@ void validation_check_template(struct validation *v, const json_t *body)
 static void check_templated_task(struct validation *v, const char *template_id, const json_t *vars)
 {
     json_t *definition = json_incref(json_object_get(json_object_get(v->proposal, "templates"), template_id));
-    if (!definition && v->site->tasks)
+    if (!definition && v->site->tasks) {
         definition = kap_tasks_get_rule(v->site->tasks, KAP_DEFINITION_TEMPLATE, kap_str(template_id));
+        if (v->site->is_for_reader)
+            kap_rule_hide_secrets(definition);
+    }
     if (definition)
         check_script(v, definition, vars, false);
     else if (v->site->tasks || validation_is_listed(v, "complete", "templates"))
@@ -136,6 +140,8 @@ void validation_check_task(struct validation *v, const json_t *body)
 {
     json_t *stored = v->site->tasks ? kap_tasks_get_rule(v->site->tasks, KAP_DEFINITION_TASK, kap_str(v->subject.id))
                                     : NULL;
+    if (v->site->is_for_reader && !json_is_null(body))
+        kap_rule_hide_secrets(stored);
     const bool sets_vars = json_object_size(json_object_get(body, "vars")) > 0 ||
                            json_is_true(json_object_get(body, "replace"));
     const json_t *vars = json_object_get(sets_vars ? body : stored, "vars");

@@ -31,6 +31,9 @@ struct kap_validation_site {
     struct kap_oncall *oncall;
     /* The recent input (inputs/log/survey.h), with which hints compare the tasks. */
     const struct kap_survey *survey;
+    /* The proposal comes from a user who may only read. Its scripts and vars are then not combined with stored secrets,
+     * which a finding might quote. */
+    bool is_for_reader;
 };
 
 /* The name under which the problem SettingsDiffer reports that only some members put links into their messages. */

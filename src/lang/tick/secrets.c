@@ -9,6 +9,8 @@
 #include "lang/pipeline/handler.h"
 #include "lang/tick/ast.h"
 
+#include <assert.h>
+
 #define HIDDEN "***"
 
 /* The state of the first pass. Both maps are used as sets. */
@@ -123,9 +125,10 @@ static void add_line_ends(struct kap_buf *out, struct kap_str text)
             kap_buf_addc(out, '\n');
 }
 
-/* Appends `text` with the strings at `positions` hidden, or with all strings hidden if that is NULL. The text from an
- * invalid token on is left out. */
-static void write_hidden(struct kap_str text, const struct kap_map *positions, struct kap_buf *out)
+/* Appends `text` with its strings as `replace` writes them. Those at `positions` are secret, or all if that is NULL.
+ * The text from an invalid token on is left out. */
+static void write_replaced(struct kap_str text, const struct kap_map *positions, kap_tick_string_fn *replace, void *ctx,
+                           struct kap_buf *out)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_lexer lexer;
@@ -137,13 +140,12 @@ static void write_hidden(struct kap_str text, const struct kap_map *positions, s
     text = lexer.text;
     while ((t = kap_lexer_next(&lexer)).type != KAP_TOKEN_EOF && t.type != KAP_TOKEN_ERROR) {
         valid = t.pos + t.text.n;
-        if (t.type != KAP_TOKEN_STRING ||
-            (positions && !kap_map_get(positions, make_position_key(&(struct position){ t.line, t.character }))))
+        if (t.type != KAP_TOKEN_STRING)
             continue;
         kap_buf_addn(out, text.p + from, t.pos - from);
-        kap_buf_adds(out, "'" HIDDEN);
-        add_line_ends(out, t.text);
-        kap_buf_addc(out, '\'');
+        replace(ctx, t.text,
+                !positions || kap_map_get(positions, make_position_key(&(struct position){ t.line, t.character })),
+                out);
         from = valid;
     }
     const size_t end = t.type == KAP_TOKEN_EOF ? text.n : valid;
@@ -151,19 +153,72 @@ static void write_hidden(struct kap_str text, const struct kap_map *positions, s
     add_line_ends(out, kap_strn(text.p + end, text.n - end));
 }
 
-void kap_tick_hide_secrets(struct kap_str text, const struct kap_registry *registry, struct kap_map *vars,
-                           struct kap_buf *out)
+void kap_tick_replace_strings(struct kap_str text, const struct kap_registry *registry, struct kap_map *vars,
+                              kap_tick_string_fn *replace, void *ctx, struct kap_buf *out)
 {
     struct kap_tick_script *script;
     if (text.n == 0)
         return;
     if (kap_tick_parse(text, &script, NULL) != KAP_OK) {
-        write_hidden(text, NULL, out);
+        write_replaced(text, NULL, replace, ctx, out);
         return;
     }
     struct search s = { registry, vars, kap_map_new() };
     search_script(&s, script);
-    write_hidden(text, s.positions, out);
+    write_replaced(text, s.positions, replace, ctx, out);
     kap_map_free(s.positions);
     kap_tick_script_free(script);
+}
+
+static void hide_string(void *unused, struct kap_str literal, bool is_secret, struct kap_buf *out)
+{
+    if (!is_secret) {
+        kap_buf_add(out, literal);
+        return;
+    }
+    kap_buf_adds(out, "'" HIDDEN);
+    add_line_ends(out, literal);
+    kap_buf_addc(out, '\'');
+}
+
+void kap_tick_hide_secrets(struct kap_str text, const struct kap_registry *registry, struct kap_map *vars,
+                           struct kap_buf *out)
+{
+    kap_tick_replace_strings(text, registry, vars, hide_string, NULL, out);
+}
+
+/* --- String literals --- */
+
+#define TRIPLE_QUOTE "'''"
+
+bool kap_tick_has_triple_quotes(struct kap_str literal)
+{
+    return kap_str_has_prefix(literal, KAP_STR(TRIPLE_QUOTE));
+}
+
+void kap_tick_unquote_string(struct kap_str literal, struct kap_buf *out)
+{
+    const size_t quotes = kap_tick_has_triple_quotes(literal) ? strlen(TRIPLE_QUOTE) : 1;
+    assert(literal.n >= 2 * quotes);
+    for (size_t i = quotes; i < literal.n - quotes; i++)
+        if (quotes > 1 || literal.p[i] != '\\' || literal.p[i + 1] != '\'')
+            kap_buf_addc(out, literal.p[i]);
+}
+
+bool kap_tick_quote_string(struct kap_str value, bool prefers_triple, struct kap_buf *out)
+{
+    const bool fits_single = !kap_str_has_suffix(value, KAP_STR("\\"));
+    const bool fits_triple = !kap_str_has_suffix(value, KAP_STR("'")) &&
+                             !memmem(value.p, value.n, TRIPLE_QUOTE, strlen(TRIPLE_QUOTE));
+    if (fits_triple && (prefers_triple || !fits_single)) {
+        kap_buf_addf(out, TRIPLE_QUOTE "%.*s" TRIPLE_QUOTE, KAP_STR_ARG(value));
+        return true;
+    }
+    kap_buf_addc(out, '\'');
+    for (size_t i = 0; i < value.n; i++) {
+        kap_buf_adds(out, value.p[i] == '\'' ? "\\" : "");
+        kap_buf_addc(out, value.p[i]);
+    }
+    kap_buf_addc(out, '\'');
+    return fits_single;
 }

@@ -183,7 +183,7 @@ static void write_values(const struct kap_request *rq, const char *names, const 
                                           : kap_request_query(rq, name);
         if (value.n) {
             kap_buf_addf(out, "%s: ", name);
-            kap_audit_redact(value, out);
+            kap_text_hide_secrets(value, out);
             kap_buf_addc(out, '\n');
         }
         free(text);

@@ -89,7 +89,7 @@ static void write_line_diff(const struct diff_writer *c, const char *key, const 
             at[side]++;
         kap_buf_addf(c->out, "  %c ", d.v[i].sign);
         if (at[side] < safe[side].n)
-            kap_audit_redact(safe[side].v[at[side]], c->out);
+            kap_text_hide_secrets(safe[side].v[at[side]], c->out);
         kap_buf_addc(c->out, '\n');
     }
     kap_free(d.v);
@@ -111,7 +111,7 @@ static void write_one_line_change(const struct diff_writer *c, const char *key, 
         const size_t front = strlen(key) + 1;
         kap_buf_addf(&pair, "%s=", key);
         kap_buf_add(&pair, both[i]);
-        kap_audit_redact(kap_buf_str(&pair), &safe);
+        kap_text_hide_secrets(kap_buf_str(&pair), &safe);
         kap_buf_adds(c->out, i ? " -> " : "");
         if (both[i].n)
             kap_buf_addn(c->out, safe.p + front, safe.n - front);

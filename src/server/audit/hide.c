@@ -1,74 +1,14 @@
-/* Removes secrets for the audit (hide.h). In free text they are found by their form. In the JSON of a definition they
- * are found through the property table of its handler type, configuration section or nodes. */
+/* Removes secrets for the audit (hide.h). In the JSON of a definition they are found through the property table of its
+ * handler type, configuration section or nodes. */
 #include "server/audit/hide.h"
 
 #include "alerts/handlers/handlers.h"
-#include "alerts/notify/content/sent_content.h"
-#include "base/network/url.h"
 #include "oncall/calendars/calendar_source.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "lang/pipeline/bind.h"
-#include "lang/tick/secrets.h"
-#include "stream/nodes/nodes.h"
 
 #include <strings.h>
-
-/* --- free text --- */
-
-/* Returns the index of the first blank, control character or character of `ends` from `i` on, or the text's length. */
-static size_t find_word_end(struct kap_str text, size_t i, const char *ends)
-{
-    while (i < text.n && (unsigned char)text.p[i] > ' ' && !strchr(ends, text.p[i]))
-        i++;
-    return i;
-}
-
-/* Returns the index after the URL whose "://" is at `i`. Closing brackets and commas end a URL, except within its
- * password. */
-static size_t find_url_end(struct kap_str text, size_t i)
-{
-    enum { LOGIN_BYTES = 1024 };
-    const size_t end = find_word_end(kap_strn(text.p, KAP_MIN(text.n, i + LOGIN_BYTES)), i, "'\"");
-    const struct kap_url url = kap_url_split_leniently(kap_strn(text.p + i, end - i));
-    return find_word_end(text, url.has_password ? (size_t)(url.address.p - text.p) : i, "'\"`<>)]}\\,");
-}
-
-/* Returns the index after a URL that begins a string of a script, or the value in KEY=VALUE. Its key may follow a comma
- * or a template action, as in 'https://host/{{ .ID }}?key=K', so only the quote or a blank outside an action ends
- * it. */
-static size_t find_url_value_end(struct kap_str text, size_t i)
-{
-    for (bool is_in_action = false; i < text.n && !strchr("'\n", text.p[i]) && (is_in_action || text.p[i] != ' '); i++)
-        is_in_action = text.p[i] == '{' || (is_in_action && text.p[i] != '}');
-    return i;
-}
-
-void kap_audit_hide_urls(struct kap_str text, struct kap_buf *out)
-{
-    size_t from = 0;
-    for (size_t i = 0; i + 3 < text.n; i++) {
-        if (memcmp(text.p + i, "://", 3) != 0)
-            continue;
-        size_t begin = i;
-        while (begin > from && text.p[begin - 1] >= 'a' && text.p[begin - 1] <= 'z')
-            begin--;
-        const size_t end = begin && strchr("'=", text.p[begin - 1]) ? find_url_value_end(text, i)
-                                                                    : find_url_end(text, i);
-        kap_buf_addn(out, text.p + from, begin - from);
-        kap_sent_url(out, kap_strn(text.p + begin, end - begin), (struct kap_strings){ 0 });
-        from = end;
-        i = end - 1;
-    }
-    kap_buf_addn(out, text.p + from, text.n - from);
-}
-
-void kap_audit_redact(struct kap_str text, struct kap_buf *out)
-{
-    KAP_AUTO_BUF struct kap_buf plain = { 0 };
-    kap_audit_hide_urls(text, &plain);
-    kap_sent_hide_named(out, kap_buf_str(&plain), ":=(");
-}
 
 /* --- options --- */
 
@@ -145,42 +85,11 @@ static void hide_contacts(const json_t *person)
         hide_handler(json_array_get(contacts, i));
 }
 
-/* --- scripts --- */
-
-/* Hides the secrets in both versions of a task or template: in the script, and in the values of the variables that
- * either script uses as secrets. */
-static void hide_scripts(json_t *versions[2])
-{
-    const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
-    struct kap_map *secret_vars = kap_map_new();
-    KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    /* Collects the secret variables of the new script first, so that a variable that has become secret is hidden in the
-     * old script too. */
-    if (kap_json_get_str(versions[0], "script").n)
-        kap_tick_hide_secrets(kap_json_get_str(versions[1], "script"), &registry, secret_vars, &shown);
-    for (int i = 0; i < 2; i++) {
-        kap_buf_reset(&shown);
-        kap_tick_hide_secrets(kap_json_get_str(versions[i], "script"), &registry, secret_vars, &shown);
-        if (shown.n)
-            json_object_set_new(versions[i], "script", json_stringn_nocheck(shown.p, shown.n));
-    }
-    for (int i = 0; i < 2; i++) {
-        const char *name;
-        json_t *var;
-        json_object_foreach(json_object_get(versions[i], "vars"), name, var)
-        {
-            if (kap_map_get(secret_vars, kap_str(name)))
-                hide_field(var, "value");
-        }
-    }
-    kap_map_free(secret_vars);
-}
-
 void kap_audit_hide_secrets(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,
                             json_t *versions[2])
 {
     if (kind == KAP_DEFINITION_TASK || kind == KAP_DEFINITION_TEMPLATE)
-        hide_scripts(versions);
+        kap_rule_hide_secret_properties(versions);
     for (int i = 0; i < 2; i++) {
         if (kind == KAP_DEFINITION_HANDLER) {
             hide_handler(versions[i]);

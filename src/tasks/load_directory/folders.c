@@ -121,7 +121,7 @@ static enum kap_status create_or_replace(struct kap_tasks *t, enum kap_definitio
     if (*changed && is_task) {
         st = kap_task_update_by(t, &author, id, dump_json(tree, &body), &ignored, err);
     } else if (*changed) {
-        json_object_set_new(tree, "except-tasks", list_unfit_tasks(t, id, f->text));
+        json_object_set_new(tree, "except-tasks", list_unfit_tasks(t, id, kap_json_get_str(tree, "script")));
         st = kap_template_update_by(t, &author, id, dump_json(tree, &body), &ignored, err);
     } else if (is_task && !f->keeps_disabled && json_object_get(tree, "file") && !kap_str_is(old->file, file)) {
         st = store_file_name(t, &author, id, kap_str(file), err);
@@ -139,6 +139,7 @@ static enum kap_status load_script(struct kap_tasks *t, enum kap_definition_kind
         return kap_fail(err, KAP_EINVAL, "is not valid UTF-8");
     json_auto_t *tree = json_object();
     json_object_set_new(tree, "script", script);
+    KAP_TRY(kap_references_resolve_rule(tree, f->path, err));
     return create_or_replace(t, kind, f, tree, changed, err);
 }
 
@@ -177,7 +178,7 @@ static enum kap_status load_task_file(void *tasks, const struct kap_definition_f
         return KAP_OK;
     KAP_TRY(kap_task_file_read(f->text, &tree, err));
     json_object_del(tree, "id"); /* The name of the file is the ID. */
-    enum kap_status st = kap_references_resolve(json_object_get(tree, "vars"), f->path, err);
+    enum kap_status st = kap_references_resolve_rule(tree, f->path, err);
     if (st == KAP_OK)
         st = check_task_keys(tasks, f, tree, err);
     if (st == KAP_OK)

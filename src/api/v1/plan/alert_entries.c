@@ -15,6 +15,7 @@
 #include "lang/tick/tick.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/outlines.h"
+#include "tasks/secrets.h"
 
 struct kap_alert_entries {
     struct kap_draft_site *const *sites;
@@ -26,6 +27,8 @@ struct kap_alert_entries {
     struct kap_map *entries;
     /* The tasks that were evaluated (struct task) by ID. */
     struct kap_map *tasks;
+    /* The changes come from a user who may only read. */
+    bool is_for_reader;
 };
 
 /* Describes a task before and after the changes. */
@@ -63,17 +66,25 @@ static struct kap_graph *evaluate_task(const struct kap_api *api, const json_t *
 }
 
 /* Returns the definition of a task after the changes, with the script of its template, which the caller owns. As in an
- * update through the API, what the change omits stays, unless it has "replace". */
+ * update through the API, what the change omits stays, unless it has "replace". A reader's script or vars are not
+ * combined with stored secrets, because they could put these where the plan shows them, as in the name of a topic. */
 static json_t *merge_task(const struct kap_alert_entries *all, json_t *stored, json_t *change)
 {
-    json_t *merged = stored && !json_is_true(json_object_get(change, "replace")) ? json_copy(stored) : json_object();
+    json_t *merged = stored && !json_is_true(json_object_get(change, "replace")) ? json_deep_copy(stored)
+                                                                                 : json_object();
+    if (all->is_for_reader && (json_object_get(change, "script") || json_object_get(change, "vars") ||
+                               json_object_get(change, "template-id")))
+        kap_rule_hide_secrets(merged);
     if (json_object_get(change, "script"))
         json_object_del(merged, "template-id");
     json_object_update(merged, change);
     const struct kap_str template_id = kap_json_get_str(merged, "template-id");
     json_auto_t *template = json_incref(kap_plan_find_change(all->changes, "templates", template_id));
-    if (!json_is_object(template) && template_id.n && json_object_get(change, "template-id"))
+    if (!json_is_object(template) && template_id.n && json_object_get(change, "template-id")) {
         template = kap_tasks_get_rule(all->api->tasks, KAP_DEFINITION_TEMPLATE, template_id);
+        if (all->is_for_reader)
+            kap_rule_hide_secrets(template);
+    }
     if (json_is_object(template)) {
         json_object_set(merged, "script", json_object_get(template, "script"));
         json_object_set_new(merged, "type", json_string(kap_json_get_cstr(template, "type")));
@@ -401,11 +412,12 @@ void kap_alert_entries_each_edited(struct kap_alert_entries *all,
     kap_tags_unref(ev.tags);
 }
 
-struct kap_alert_entries *kap_alert_entries_new(struct kap_draft_site *const sites[KAP_PLAN_SIDES])
+struct kap_alert_entries *kap_alert_entries_new(struct kap_draft_site *const sites[KAP_PLAN_SIDES], bool is_for_reader)
 {
     struct kap_alert_entries *all = KAP_NEW(struct kap_alert_entries);
     *all = (struct kap_alert_entries){ sites,           sites[0]->api, sites[0]->changes,
                                        kap_arena_new(), kap_map_new(), kap_map_new() };
+    all->is_for_reader = is_for_reader;
     return all;
 }
 

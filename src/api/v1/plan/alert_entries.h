@@ -24,7 +24,7 @@ struct kap_alert_entry {
 struct kap_alert_entries;
 
 /* Creates an empty cache of entries, which borrows the two sites. */
-struct kap_alert_entries *kap_alert_entries_new(struct kap_draft_site *const sites[KAP_PLAN_SIDES]);
+struct kap_alert_entries *kap_alert_entries_new(struct kap_draft_site *const sites[KAP_PLAN_SIDES], bool is_for_reader);
 void kap_alert_entries_free(struct kap_alert_entries *all);
 /* Returns the entry of the alert, which belongs to `all`. The event has the topic in which it was recorded. */
 const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *all, const struct kap_event *ev);

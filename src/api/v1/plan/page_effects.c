@@ -379,7 +379,7 @@ static struct kap_strings read_configured_sections(const json_t *changes, struct
     return (struct kap_strings){ .v = names, .n = json_array_size(list) };
 }
 
-json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes)
+json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes, bool is_for_reader)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct plan p = { .configured = read_configured_sections(changes, arena),
@@ -393,7 +393,7 @@ json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes)
     kap_past_alerts_collect(api, &alerts);
     for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
         p.sites[side] = kap_draft_site_new(api, changes, side, alerts.v, alerts.nopen);
-    struct kap_alert_entries *entries = kap_alert_entries_new(p.sites);
+    struct kap_alert_entries *entries = kap_alert_entries_new(p.sites, is_for_reader);
     /* A short silence is usually added during an outage, when the comparison would take longest. */
     for (size_t i = 0; p.sites[KAP_PLAN_AFTER]->is_changed && i < alerts.n; i++)
         classify_alert(&p, &alerts.v[i], kap_alert_entries_find(entries, &alerts.v[i]), kap_clock_wall(api->clock));

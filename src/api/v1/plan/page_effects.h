@@ -15,8 +15,9 @@
 
 #include <jansson.h>
 
-/* Returns the response of POST /definitions/plan, which the caller owns. */
-json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes);
+/* Returns the response of POST /definitions/plan, which the caller owns. `is_for_reader` says that the user must not
+ * see secrets. */
+json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes, bool is_for_reader);
 
 /* The table with the route POST /definitions/plan is in plan_route.c. */
 extern const struct kap_route kap_routes_plan[];

@@ -30,7 +30,7 @@ static void plan_changes(void *ctx, struct kap_request *rq)
             return;
         }
     }
-    json_auto_t *effects = kap_plan_find_page_effects(ctx, changes);
+    json_auto_t *effects = kap_plan_find_page_effects(ctx, changes, kap_request_is_reader(rq));
     kap_reply_indented_tree(rq, effects);
 }
 

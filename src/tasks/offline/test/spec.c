@@ -9,6 +9,7 @@
 #include "base/memory/mem.h"
 #include "base/text/text.h"
 #include "base/data/line.h"
+#include "config/definitions/references.h"
 #include "lang/tick/tick.h"
 
 /* The default start of the clock, 2020-01-01T00:00:00Z. */
@@ -259,7 +260,10 @@ static enum kap_status read_vars(const struct spec_reader *r, const char *file, 
     const char *path = json_is_string(v) ? resolve_path(r, file, kap_str(json_string_value(v))) : file;
     if (json_is_string(v))
         KAP_TRY(read_yaml(path, &text, &tree, err));
-    const enum kap_status st = kap_tick_vars_from_json(tree ? tree : v, &t->vars, err);
+    json_auto_t *vars = json_deep_copy(tree ? tree : v);
+    enum kap_status st = kap_references_resolve(vars, NULL, err);
+    if (st == KAP_OK)
+        st = kap_tick_vars_from_json(vars, &t->vars, err);
     json_decref(tree);
     if (st != KAP_OK)
         (void)kap_wrap(err, "%s: vars", path);
@@ -384,8 +388,14 @@ static enum kap_status compile_task(const struct spec_reader *r, struct kap_erro
 {
     struct task t = { 0 };
     struct kap_tick_script *script;
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
     enum kap_status st = read_task(r, &t, err);
     if (st == KAP_OK) {
+        kap_buf_add(&text, t.script);
+        st = kap_references_resolve_script(&text, NULL, err);
+    }
+    if (st == KAP_OK) {
+        t.script = kap_buf_str(&text);
         st = kap_tick_parse(t.script, &script, err);
         if (st == KAP_OK) {
             set_default_dbrp(r, &t, script);
