@@ -89,7 +89,7 @@ static void remember_reference(struct exporter *e, json_t *reference)
 {
     json_t *secret = NULL;
     struct kap_error ignored; /* should_keep_reference() warns about an unreadable secret. */
-    if (kap_reference_read(reference, e->file->path, &secret, &ignored) == KAP_OK)
+    if (e->file && kap_reference_read(reference, e->file->path, &secret, &ignored) == KAP_OK)
         json_object_set(e->references, json_string_value(secret), reference);
     json_decref(secret);
 }

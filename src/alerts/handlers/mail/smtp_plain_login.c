@@ -7,8 +7,6 @@
 #include "base/text/text.h"
 #include "base/threads/lock.h"
 
-#include <unistd.h>
-
 enum { HOST_BYTES_MAX = 1024 };
 
 /* Protects the variables below. It is not held while the file is read or written. */
@@ -30,7 +28,8 @@ void kap_plain_login_open_record(const char *data_dir, struct kap_str host)
     KAP_AUTO_BUF struct kap_buf stored = { 0 };
     struct kap_error ignored;
     char *path = kap_asprintf("%s/plain-login-host", data_dir);
-    if (access(path, F_OK) == 0 && kap_data_read_file(path, HOST_BYTES_MAX, &stored, &ignored) == KAP_OK)
+    kap_make_private(path);
+    if (kap_data_read_file(path, HOST_BYTES_MAX, &stored, &ignored) == KAP_OK)
         host = kap_str_trim(kap_buf_str(&stored));
     else
         write_record(path, host);
