@@ -884,7 +884,7 @@ def change_the_password_of_a_writer(scene):
     first.write = lambda lines, **options: request('POST', '/write?db=machine&u=root&p=password', lines)
     first.write('m v=0')
     scene.feed('m v=0')
-    first.request('PATCH', '/kapacitor/v1/users/root', {'password': 'another'})
+    first.request('PATCH', '/kapacitor/v1/users/root', {'password': 'another-one'})
     yield {'user': 'root'}
     first.request('PATCH', '/kapacitor/v1/users/root', {'password': 'password'})
 

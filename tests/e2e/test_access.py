@@ -200,15 +200,15 @@ class Rights(WithServer):
         text = self.server.config.read_text()
         self.server.config.write_text(text.replace('[http]\n', '[http]\n  auth-enabled = true\n') + '\n[auth]\n  bcrypt-cost = 4\n')
         self.server.start()
-        root = {'name': 'root', 'password': 'toor', 'type': 'admin'}
+        root = {'name': 'root', 'password': 'toor-toor', 'type': 'admin'}
         self.assertEqual(self.ask('POST', '/users', root)[0], 200)
-        self.root = basic('root', 'toor')
+        self.root = basic('root', 'toor-toor')
 
     def create(self, name, *permissions):
-        user = {'name': name, 'password': 'pw', 'type': 'normal', 'permissions': permissions}
+        user = {'name': name, 'password': 'password', 'type': 'normal', 'permissions': permissions}
         status, text = self.ask('POST', '/users', user, self.root)
         self.assertEqual(status, 200, text)
-        return basic(name, 'pw')
+        return basic(name, 'password')
 
     def test_programs_and_files_need_a_right_of_their_own(self):
         bob, eve = self.create('bob', 'api'), self.create('eve', 'api', 'exec_api')
@@ -261,7 +261,7 @@ class Rights(WithServer):
 
         def sign_in():
             connection = self.server.connect(10)
-            connection.request('POST', f'{API}/login', json.dumps({'name': 'root', 'password': 'toor'}))
+            connection.request('POST', f'{API}/login', json.dumps({'name': 'root', 'password': 'toor-toor'}))
             answer = connection.getresponse()
             self.assertEqual(answer.status, 200, answer.read())
             answer.read()
@@ -277,7 +277,7 @@ class Rights(WithServer):
         for member in (self.server, b):
             wait_for('it has ended there', lambda m=member: sees(m, first) == 401)
             self.assertEqual(sees(member, second), 200)
-        self.assertEqual(self.ask('PATCH', '/users/root', {'password': 'new'}, self.root)[0], 200)
+        self.assertEqual(self.ask('PATCH', '/users/root', {'password': 'new-password'}, self.root)[0], 200)
         for member in (self.server, b):
             wait_for('another password ends all', lambda m=member: sees(m, second) == 401)
 
@@ -296,12 +296,12 @@ class Rights(WithServer):
             guesses = [pool.submit(guess, n) for n in range(20)]
             try:
                 self.create('new', 'api')
-                for who in (self.root, basic('new', 'pw')):
+                for who in (self.root, basic('new', 'password')):
                     self.assertEqual(self.ask('GET', '/tasks', headers=who)[0], 200)
                 for path in ('/ready', '/ping', '/health'):
                     self.assertIn(self.server.request('GET', path)[0], (200, 204))
                 for _ in range(4):  # "try again": others guess the same user's password from the same address
-                    status, text = self.ask('POST', '/login', {'name': 'root', 'password': 'toor'}, timeout=30)
+                    status, text = self.ask('POST', '/login', {'name': 'root', 'password': 'toor-toor'}, timeout=30)
                     if status != 429:
                         break
                 self.assertEqual(status, 200, text)

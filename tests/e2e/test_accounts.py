@@ -112,7 +112,7 @@ class Accounts(unittest.TestCase):
         return response
 
     def add_user(self, name, *permissions):
-        self.administer('POST', '/users', {'name': name, 'password': 'pw', 'permissions': permissions})
+        self.administer('POST', '/users', {'name': name, 'password': 'password', 'permissions': permissions})
 
     def browse(self, user, method, path, body=None, headers=()):
         return request(self.port, method, path, body, make_cookie_header(self.proxy.sign_in(self.port, user)) | dict(headers))[:2]
@@ -132,16 +132,16 @@ class Accounts(unittest.TestCase):
 
     def test_a_revoked_token_stays_revoked_on_all_members(self):
         self.add_user('bob', 'all')
-        line = self.run_client('bob:pw@', 'token', 'add', 'ci', '-permission', 'respond_api', '-for', '2d')
+        line = self.run_client('bob:password@', 'token', 'add', 'ci', '-permission', 'respond_api', '-for', '2d')
         token = line.strip()
         self.run_client('', 'silence', 'add', '-topic', 'quiet', '1h', token=line)
         self.run_client('', 'member', 'list', token=token, program='kapacitor-ctl')
         self.assertIn('a token cannot manage', self.run_client('', 'token', 'add', 'more', token=token, code=3))
-        self.assertRegex(self.run_client('bob:pw@', 'token', 'list', token=token), r'\nbob +ci +20\S+Z +respond_api\n$')
+        self.assertRegex(self.run_client('bob:password@', 'token', 'list', token=token), r'\nbob +ci +20\S+Z +respond_api\n$')
         wait_for('the other member accepts it', lambda: request(self.b.http, 'GET', '/me', None, bearer(token))[0] == 200)
         self.b.stop()
         self.assertEqual([f for f in self.b.folder.rglob('*') if f.is_file() and token[4:].encode() in f.read_bytes()], [])
-        self.assertIn('bob has no token "typo"', self.run_client('bob:pw@', 'token', 'revoke', 'typo', 'ci', code=3))
+        self.assertIn('bob has no token "typo"', self.run_client('bob:password@', 'token', 'revoke', 'typo', 'ci', code=3))
         self.b.start()
         wait_for('the member that missed it refuses it', lambda: request(self.b.http, 'GET', '/me', None, bearer(token))[0] == 401)
         later = self.administer('POST', '/tokens', {'name': 'ci', 'user': 'bob'}, self.b)['token']
@@ -155,27 +155,27 @@ class Accounts(unittest.TestCase):
 
     def test_users_manage_only_their_own_tokens(self):
         self.add_user('sam@example.org', 'read_api')
-        stored = basic('sam@example.org', 'pw')
+        stored = basic('sam@example.org', 'password')
         for body, status in (({'permissions': ['respond_api']}, 403), ({'user': 'pat'}, 403), ({'permissions': 'none'}, 400), ({'duration': 60}, 400),
                              ({'duration': '0s'}, 400), ({'duration': '9999d'}, 400), ({'name': 'a/b'}, 400), ({'expires': '1d'}, 400), ({}, 200), ({}, 409)):
             self.assertEqual(request(self.a.http, 'POST', '/tokens', {'name': 'own'} | body, stored)[0], status, body)
         # The proxy's user of the same name is somebody else.
         self.assertEqual(self.browse('sam', 'GET', '/tokens'), (200, {'tokens': []}))
         self.assertEqual([self.browse(user, 'DELETE', '/tokens/own?user=sam@example.org')[0] for user in ('sam', 'ann+ops', 'pat')], [404, 403, 204])
-        self.assertEqual(self.browse('sam', 'POST', '/me/password', {'password': 'new', 'current-password': 'pw'})[0], 400)
+        self.assertEqual(self.browse('sam', 'POST', '/me/password', {'password': 'new-password', 'current-password': 'password'})[0], 400)
         self.assertIn('max-token-duration', self.browse('sam', 'POST', '/tokens', {'name': 'own', 'duration': '8d'})[1]['error'])
         token = self.browse('sam', 'POST', '/tokens', {'name': 'own'})[1]['token']
         self.assertEqual(request(self.a.http, 'GET', '/me', None, bearer(token))[1]['rights'], ['api'])
 
     def test_users_change_their_own_password(self):
         self.add_user('eve', 'read_api')
-        self.run_client('eve:pw@', 'user', 'change', 'eve', '-password', '-permission', 'api', text='second\n', code=3)
-        self.run_client('eve:pw@', 'user', 'change', 'eve', '-password', text='second\n')
-        here, other = (request(self.a.http, 'POST', '/login', {'name': 'eve', 'password': 'second'})[2] for _ in range(2))
-        for body, headers in (({}, {}), ({'current-password': 'pw'}, {}), ({}, basic('eve', 'guess'))):
-            self.assertEqual(request(self.a.http, 'POST', '/me/password', {'password': 'third'} | body, here | headers)[0], 403)
-        here = request(self.a.http, 'POST', '/me/password', {'password': 'third', 'current-password': 'second'}, here)[2]
-        self.assertEqual([request(self.a.http, 'GET', '/templates', None, h)[0] for h in (here, other, basic('eve', 'third'))], [200, 401, 200])
+        self.run_client('eve:password@', 'user', 'change', 'eve', '-password', '-permission', 'api', text='second-password\n', code=3)
+        self.run_client('eve:password@', 'user', 'change', 'eve', '-password', text='second-password\n')
+        here, other = (request(self.a.http, 'POST', '/login', {'name': 'eve', 'password': 'second-password'})[2] for _ in range(2))
+        for body, headers in (({}, {}), ({'current-password': 'password'}, {}), ({}, basic('eve', 'guess'))):
+            self.assertEqual(request(self.a.http, 'POST', '/me/password', {'password': 'third-password'} | body, here | headers)[0], 403)
+        here = request(self.a.http, 'POST', '/me/password', {'password': 'third-password', 'current-password': 'second-password'}, here)[2]
+        self.assertEqual([request(self.a.http, 'GET', '/templates', None, h)[0] for h in (here, other, basic('eve', 'third-password'))], [200, 401, 200])
         self.assertEqual(self.read_audit('user=eve'), [('eve', 'user', 'eve', 'changed')] * 2)
 
     def test_a_responder_works_behind_nginx(self):
@@ -219,15 +219,15 @@ class Accounts(unittest.TestCase):
         self.sign_in_browser(b, 'guest')
         b.open(url + '/account')
         b.sees('guest@example.org is not allowed to see this')
-        for field, text in (('username', 'lee'), ('current-password', 'pw\n')):
+        for field, text in (('username', 'lee'), ('current-password', 'password\n')):
             b.click(f'[autocomplete={field}]')
             b.type(text)
         b.sees('Permissions: read_api.')
-        for field, text in (('current', 'pw'), ('password', 'new'), ('again', 'new\n')):
+        for field, text in (('current', 'password'), ('password', 'new-password'), ('again', 'new-password\n')):
             b.click(f'[name={field}]')
             b.type(text)
         b.sees('Your password is changed')
-        self.assertEqual(request(self.a.http, 'GET', '/me', None, basic('lee', 'new'))[0], 200)
+        self.assertEqual(request(self.a.http, 'GET', '/me', None, basic('lee', 'new-password'))[0], 200)
 
     def test_headers_of_other_clients_have_no_effect(self):
         """One member runs the task, so the other one forwards the requests for it."""
@@ -242,14 +242,14 @@ class Accounts(unittest.TestCase):
                                            (PROXY, ADMIN | {'X-Forwarded-User': 'j\xfcrgen'}, 'UTF-8')):
                 status, response, _ = request(member.http, 'GET', path, None, headers, source)
                 self.assertEqual((status, cause in response['error']), (401, True), response)
-                self.assertEqual(request(member.http, 'GET', path, None, headers | basic('writer', 'pw'), source)[0], 403)
+                self.assertEqual(request(member.http, 'GET', path, None, headers | basic('writer', 'password'), source)[0], 403)
         self.assertEqual(request(self.a.http, 'GET', '/users', None, no_secret | basic('pat', SECRET), PROXY)[0], 200)
         status, page = fetch(f'{self.url}/kapacitor/v1{path}', None, ADMIN)
         self.assertEqual((status, 'Sign In' in page), (403, True))
         for bypass, headers in ((f'/kapacitor/v1{path}', basic('pat', 'guess')), (f'/kapacitor/v1{path}?u=pat', {})):
             self.assertEqual(fetch(self.url + bypass, None, ADMIN | headers)[0], 401)
         self.assertIn('guest@example.org does not have', self.browse('guest', 'GET', path, None, ADMIN)[1]['error'])
-        self.assertEqual(request(self.a.http, 'POST', '/users', {'name': 'first', 'password': 'pw', 'type': 'admin'})[0], 401)
+        self.assertEqual(request(self.a.http, 'POST', '/users', {'name': 'first', 'password': 'password', 'type': 'admin'})[0], 401)
 
     def test_groups_arrive_with_their_exact_names(self):
         for user, rights in ('mallory', ['respond_api']), ('joiner', ['api']):
@@ -260,7 +260,7 @@ class Accounts(unittest.TestCase):
         self.add_user('telegraf', 'write_points')
         token = self.administer('POST', '/tokens', {'name': 'agent', 'user': 'telegraf'})['token']
         for path, body, headers in (('/api/v2/write?bucket=other', 'm v=1\n#' + 'x' * (2 << 20), {'Authorization': f'Token {token}'}),
-                                    ('/write?db=other', 'm v=1', basic('telegraf', 'pw')), ('/write?db=other&u=telegraf&p=pw', 'm v=1', {}), ('/ping', None, {})):
+                                    ('/write?db=other', 'm v=1', basic('telegraf', 'password')), ('/write?db=other&u=telegraf&p=password', 'm v=1', {}), ('/ping', None, {})):
             wait_for(f'{path} is accepted', lambda p=path, b=body, h=headers: fetch(self.url + p, b, h)[0] == 204)
         messages = []
         ntfy = Endpoint(lambda sent: messages.append(json.loads(sent.body)) or 200)

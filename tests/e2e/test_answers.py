@@ -315,8 +315,8 @@ class Login(unittest.TestCase):
         [member] = cluster.members
         configure(cluster.members, '\n  auth-enabled = true')
         cluster.start()
-        member.post('/users', {'name': 'root', 'password': 'secret', 'type': 'admin'})
-        root = {'Authorization': 'Basic ' + base64.b64encode(b'root:secret').decode()}
+        member.post('/users', {'name': 'root', 'password': 'a-secret', 'type': 'admin'})
+        root = {'Authorization': 'Basic ' + base64.b64encode(b'root:a-secret').decode()}
         task = {'id': 'disks', 'type': 'stream', 'script': TASK + '        .ntfy()\n', 'status': 'enabled'}
         self.assertEqual(member.request('POST', '/kapacitor/v1/tasks', task, root)[0], 200)
 

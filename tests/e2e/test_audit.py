@@ -32,7 +32,7 @@ class Audit(unittest.TestCase):
         folder = tempfile.TemporaryDirectory(prefix='kapacitor-audit-')
         self.addCleanup(folder.cleanup)
         self.folder = pathlib.Path(folder.name)
-        (self.folder / 'password').write_text('secret1\n')
+        (self.folder / 'password').write_text('secret-1\n')
         self.dir = self.folder / 'wanted'
 
     def members(self, *names, http='', logging='', more=''):
@@ -96,12 +96,12 @@ class Audit(unittest.TestCase):
   first-admin-password-file = "{self.folder}/password"
 ''')[0]
         printed = subprocess.run([BUILD / 'cmd/kapacitord', 'config', '-config', member.config], capture_output=True, text=True, check=True)
-        self.assertNotIn('secret1', printed.stdout)
+        self.assertNotIn('secret-1', printed.stdout)
         self.assertIn(f'first-admin-password-file = "{self.folder}/password"', printed.stdout)
         os.environ['KAPACITOR_HTPP_BIND_ADDRESS'] = ':1'
         self.addCleanup(os.environ.pop, 'KAPACITOR_HTPP_BIND_ADDRESS')
         member.start()
-        url = member.url.replace('://', '://root:secret1@')
+        url = member.url.replace('://', '://root:secret-1@')
         wait_for('the first admin', lambda: 'the first admin was created' in member.log.read_text())
         self.client(url, 'user', 'list')
         log = [json.loads(line) for line in member.log.read_text().splitlines() if line.startswith('{')]

@@ -79,13 +79,13 @@ class Guarded(unittest.TestCase):
         self.assertEqual(self.ask(*args, **kwargs), (status, {'error': error}))
 
     def create_admin(self):
-        status, user = self.ask('POST', '/users', None, {'name': 'root', 'password': 'toor', 'type': 'admin'})
+        status, user = self.ask('POST', '/users', None, {'name': 'root', 'password': 'toor-toor', 'type': 'admin'})
         self.assertEqual(status, 200, user)
         return user
 
     def create(self, name, *permissions):
-        status, user = self.ask('POST', '/users', ('root', 'toor'),
-                                {'name': name, 'password': 'pw', 'type': 'normal', 'permissions': permissions})
+        status, user = self.ask('POST', '/users', ('root', 'toor-toor'),
+                                {'name': name, 'password': 'password', 'type': 'normal', 'permissions': permissions})
         self.assertEqual(status, 200, user)
         return user
 
@@ -98,7 +98,7 @@ class Users(Guarded):
                                                'type': 'admin', 'permissions': []})
         self.refused(401, 'unable to parse authentication credentials', 'POST', '/users', None,
                      {'name': 'evil', 'password': 'x', 'type': 'admin'})
-        self.assertEqual(self.ask('GET', '/tasks', ('root', 'toor')), (200, {'tasks': []}))
+        self.assertEqual(self.ask('GET', '/tasks', ('root', 'toor-toor')), (200, {'tasks': []}))
 
     def test_pages_sign_in_with_a_cookie_that_other_pages_cannot_use(self):
         self.create_admin()
@@ -108,7 +108,7 @@ class Users(Guarded):
             'may-respond': False, 'login': '', 'rights': 0})
         self.refused(401, 'the name or the password is wrong', 'POST', '/login', None, {'name': 'bob', 'password': 'no'})
         connection = self.server.connect(10)
-        connection.request('POST', '/kapacitor/v1/login', json.dumps({'name': 'bob', 'password': 'pw'}))
+        connection.request('POST', '/kapacitor/v1/login', json.dumps({'name': 'bob', 'password': 'password'}))
         answer = connection.getresponse()
         me, cookie = json.loads(answer.read()), answer.getheader('Set-Cookie')
         connection.close()
@@ -127,7 +127,7 @@ class Users(Guarded):
         # A proxy before this server may have users of its own, and a page is for all: it says what is wrong, and how to sign in.
         wrong = basic('proxy', 'user')
         self.assertEqual(self.ask('GET', '/tasks', signed | wrong)[0], 200)
-        self.assertEqual(self.ask('POST', '/login', wrong, {'name': 'bob', 'password': 'pw'})[0], 200)
+        self.assertEqual(self.ask('POST', '/login', wrong, {'name': 'bob', 'password': 'password'})[0], 200)
         self.assertEqual(self.ask('GET', '/me', wrong)[0], 401)
         status, page = self.server.request('GET', '/', None, wrong | {'Accept': 'text/html'})
         self.assertEqual((status, 'password or token that came with this request is wrong' in page), (401, '<html' in page))
@@ -137,14 +137,14 @@ class Users(Guarded):
         earlier = {'Cookie': f"kapacitor={int(time.time()) + 1000}.{'0' * 64}.{b'bob'.hex()}"}  # as versions before this one made them
         self.assertEqual(self.ask('GET', '/tasks', earlier)[0], 401)
         self.assertEqual(self.ask('GET', '/me', forged)[1]['signed-in'], False)
-        self.assertEqual(self.ask('PATCH', '/users/bob', ('root', 'toor'), {'password': 'new'})[0], 200)
+        self.assertEqual(self.ask('PATCH', '/users/bob', ('root', 'toor-toor'), {'password': 'new-password'})[0], 200)
         self.assertEqual(self.ask('GET', '/tasks', signed)[0], 401)
 
     def test_who_may_only_look_changes_nothing(self):
         self.create_admin()
         self.assertEqual(self.create('eve', 'read_api')['permissions'], ['read_api'])
         self.assertEqual(self.create('bob', 'read_api', 'api')['permissions'], ['api'])
-        eve, bob = ('eve', 'pw'), ('bob', 'pw')
+        eve, bob = ('eve', 'password'), ('bob', 'password')
         handler = {'id': 'chat', 'kind': 'post', 'options': {'url': 'http://127.0.0.1:1', 'headers': {'Authorization': 'xoxb-secret'}}}
         self.assertEqual(self.ask('POST', '/alerts/topics/t/handlers', bob, handler)[0], 200)
         for path in ('/tasks', '/alerts/events', '/cluster/figures', '/alerts/handlers', '/debug/vars'):
@@ -162,7 +162,7 @@ class Users(Guarded):
         self.assertTrue(me['server']['id'])
         self.assertEqual(self.ask('GET', '/config', eve)[0], 403)
         self.create('ann', 'write_points')
-        for who in (('ann', 'pw'), eve):
+        for who in (('ann', 'password'), eve):
             for method, path in (('POST', '/tasks'), ('POST', '/config/slack'), ('GET', '/storage/backup'), ('POST', '/users'),
                                  ('DELETE', '/influxdb/queues/x')):
                 self.assertEqual(self.ask(method, path, who, None if method == 'GET' else {})[0], 403, (who, path))
@@ -170,14 +170,14 @@ class Users(Guarded):
     def test_who_may_only_look_gets_no_secret_of_a_schedule(self):
         self.create_admin()
         self.create('eve', 'read_api')
-        root, eve = ('root', 'toor'), ('eve', 'pw')
+        root, eve = ('root', 'toor-toor'), ('eve', 'password')
         host = f'127.0.0.1:{self.server.http}'
         schedule = {'id': 'db', 'Calendar': f'http://cal:secret@{host}/secret/a.ics?x=secret'}
         self.assertEqual(self.ask('POST', '/oncall/schedules', root, schedule)[0], 200)
         self.assertEqual(self.ask('GET', '/oncall/schedules/db', root)[1]['calendar'], schedule['Calendar'])
         self.assertEqual(self.ask('GET', '/oncall/schedules/db', eve)[1]['calendar'], f'http://{host}/xxxxx')
         folder = self.server.folder / 'export'
-        done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', f'http://eve:pw@{host}', 'export', folder], capture_output=True, text=True)
+        done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', f'http://eve:password@{host}', 'export', folder], capture_output=True, text=True)
         self.assertEqual((done.returncode, 'needs the permission api' in done.stderr, folder.exists()), (3, True, False))
         for path, challenge in ('db.ics', 'Basic realm="Kapacitor", charset="UTF-8"'), ('db', None):
             connection = self.server.connect(10)
@@ -187,7 +187,7 @@ class Users(Guarded):
             self.assertEqual((response.status, response.getheader('WWW-Authenticate')), (401, challenge))
 
     def test_users_are_made_listed_changed_and_deleted(self):
-        root = ('root', 'toor')
+        root = ('root', 'toor-toor')
         self.create_admin()
         self.assertEqual(self.create('bob', 'api', 'write_points')['permissions'], ['api', 'write_points'])
         self.assertEqual(self.create('eve', 'api', 'config_api', 'write_points')['permissions'], ['all'])
@@ -211,11 +211,11 @@ class Users(Guarded):
                      'POST', '/users', root, {'name': 'x', 'password': 'y', 'permission': ['api']})
         self.refused(400, 'the request is not understood (unknown member "colour")', 'PATCH', '/users/bob', root, {'colour': 'red'})
         self.assertEqual(self.ask('PATCH', '/users/bob', root, {'permissions': ['api']})[1]['permissions'], ['api'])
-        self.assertEqual(self.ask('PATCH', '/users/bob', root, {'password': 'changed'})[0], 200)
-        self.refused(401, 'authorization failed', 'GET', '/tasks', ('bob', 'pw'))
-        self.assertEqual(self.ask('GET', '/tasks', ('bob', 'changed'))[0], 200)
+        self.assertEqual(self.ask('PATCH', '/users/bob', root, {'password': 'changed-password'})[0], 200)
+        self.refused(401, 'authorization failed', 'GET', '/tasks', ('bob', 'password'))
+        self.assertEqual(self.ask('GET', '/tasks', ('bob', 'changed-password'))[0], 200)
         self.assertEqual(self.ask('DELETE', '/users/bob', root), (204, ''))
-        self.refused(401, 'authorization failed', 'GET', '/tasks', ('bob', 'changed'))
+        self.refused(401, 'authorization failed', 'GET', '/tasks', ('bob', 'changed-password'))
 
     def test_permissions(self):
         self.create_admin()
@@ -225,28 +225,28 @@ class Users(Guarded):
         may = {'api': (200, 403, 403, 204), 'config': (403, 200, 403, 204), 'write': (403, 403, 204, 204),
                'all': (200, 200, 204, 204), 'none': (403, 403, 403, 403)}
         for name, want in may.items():
-            user = (name, 'pw')
+            user = (name, 'password')
             got = (self.ask('GET', '/tasks', user)[0], self.ask('GET', '/config', user)[0],
                    self.ask('POST', '/write?db=d&rp=r', user, 'm v=1 1')[0], self.ask('GET', '/ping', user)[0])
             self.assertEqual(got, want, name)
             self.refused(403, f'user {name} does not have "read" privilege for API endpoint "/kapacitor/v1/users"', 'GET',
                          '/users', user)
         self.refused(403, 'user write does not have "delete" privilege for API endpoint "/kapacitor/v1/tasks/x"', 'DELETE',
-                     '/tasks/x', ('write', 'pw'))
+                     '/tasks/x', ('write', 'password'))
         self.refused(403, 'user none does not have "write" privilege for API endpoint "/kapacitor/v1/loglevel"', 'POST',
-                     '/loglevel', ('none', 'pw'), {'level': 'info'})
+                     '/loglevel', ('none', 'password'), {'level': 'info'})
 
     def test_ping_tells_whether_a_login_is_right(self):
         """Clients of Kapacitor test a login with it. InfluxDB's needs none, as load balancers expect."""
         self.create_admin()
         self.refused(401, 'unable to parse authentication credentials', 'GET', '/ping')
         self.assertEqual(self.ask('GET', '/ping', ('root', 'wrong'))[0], 401)
-        self.assertEqual(self.ask('GET', '/ping', ('root', 'toor'))[0], 204)
+        self.assertEqual(self.ask('GET', '/ping', ('root', 'toor-toor'))[0], 204)
         self.assertEqual(self.server.request('GET', '/ping')[0], 204)
 
     def test_every_way_to_give_credentials(self):
         self.create_admin()
-        self.assertEqual(self.ask('GET', '/tasks?u=root&p=toor')[0], 200)
+        self.assertEqual(self.ask('GET', '/tasks?u=root&p=toor-toor')[0], 200)
         self.refused(401, 'unable to parse authentication credentials', 'GET', '/tasks?u=root')
         self.refused(401, 'username required', 'GET', '/tasks', ('', 'x'))
         soon = int(time.time()) + 60
@@ -267,12 +267,12 @@ class Users(Guarded):
         self.refused(401, 'unable to parse authentication credentials', 'GET', '/tasks', {'Authorization': 'Basic !!!!'})
         self.refused(401, 'unable to parse authentication credentials', 'GET', '/nothing/here')
         self.assertEqual(self.ask('OPTIONS', '/tasks')[0], 200)
-        self.assertGreater(self.ask('GET', '/debug/vars', ('root', 'toor'))[1]['kapacitor']['httpd-0']['values']['auth_fail'], 5)
+        self.assertGreater(self.ask('GET', '/debug/vars', ('root', 'toor-toor'))[1]['kapacitor']['httpd-0']['values']['auth_fail'], 5)
 
     def test_a_token_is_user_and_password_for_clients_of_influxdb_2(self):
         self.create_admin()
         self.create('telegraf', 'write_points')
-        for token, status in (('telegraf:pw', 204), ('telegraf:wrong', 401), ('nonsense', 401)):
+        for token, status in (('telegraf:password', 204), ('telegraf:wrong', 401), ('nonsense', 401)):
             for kind in ('Token', 'Bearer'):
                 got, _ = self.server.request('POST', '/api/v2/write?bucket=d', 'm v=1', {'Authorization': f'{kind} {token}'})
                 self.assertEqual(got, status, (kind, token))
@@ -293,29 +293,29 @@ class Users(Guarded):
         def run(*args, **env):
             return subprocess.run([client, *args], capture_output=True, text=True, timeout=30, env={**os.environ, **env})
         address = f'127.0.0.1:{self.server.http}'
-        self.assertEqual(run('-url', f'http://root:toor@{address}', 'list', 'tasks').returncode, 0)
-        self.assertEqual(run('list', 'tasks', KAPACITOR_URL=f'http://root:toor@{address}').returncode, 0)
-        self.assertEqual(run('-url', f'http://{address}?u=root&p=toor', 'list', 'tasks').returncode, 0)
+        self.assertEqual(run('-url', f'http://root:toor-toor@{address}', 'list', 'tasks').returncode, 0)
+        self.assertEqual(run('list', 'tasks', KAPACITOR_URL=f'http://root:toor-toor@{address}').returncode, 0)
+        self.assertEqual(run('-url', f'http://{address}?u=root&p=toor-toor', 'list', 'tasks').returncode, 0)
         got = run('-url', f'http://root:wrong@{address}', 'list', 'tasks')
         self.assertEqual((got.returncode, got.stderr), (3, 'Error: authorization failed\n'))
 
     def test_the_client_manages_users(self):
-        def run(*args, password=None, by='root:toor@'):
+        def run(*args, password=None, by='root:toor-toor@'):
             return subprocess.run([BUILD / 'cmd/kapacitor', '-url', f'http://{by}127.0.0.1:{self.server.http}', 'user', *args],
                                   input=password, capture_output=True, text=True, timeout=30)
-        done = run('add', 'root', '-type', 'admin', password='toor\n', by='')
+        done = run('add', 'root', '-type', 'admin', password='toor-toor\n', by='')
         self.assertEqual((done.returncode, done.stderr), (0, ''))
-        self.assertEqual(run('add', 'bob', '-permission', 'api', '-permission', 'write_points', password='pw').returncode, 0)
+        self.assertEqual(run('add', 'bob', '-permission', 'api', '-permission', 'write_points', password='password').returncode, 0)
         self.assertEqual(run('list').stdout, 'Name Type   Permissions\nbob  normal api,write_points\nroot admin  \n')
         self.assertEqual([u['name'] for u in json.loads(run('list', '-json', 'b*').stdout)], ['bob'])
-        self.assertEqual(self.ask('GET', '/tasks', ('bob', 'pw'))[0], 200)
-        self.assertEqual(run('change', 'bob', '-permission', 'none', '-password', password='new\n').returncode, 0)
-        self.assertEqual(self.ask('GET', '/tasks', ('bob', 'new'))[0], 403)
+        self.assertEqual(self.ask('GET', '/tasks', ('bob', 'password'))[0], 200)
+        self.assertEqual(run('change', 'bob', '-permission', 'none', '-password', password='new-password\n').returncode, 0)
+        self.assertEqual(self.ask('GET', '/tasks', ('bob', 'new-password'))[0], 403)
         self.assertEqual(run('remove', 'bob').returncode, 0)
-        self.assertEqual(self.ask('GET', '/tasks', ('bob', 'new'))[0], 401)
+        self.assertEqual(self.ask('GET', '/tasks', ('bob', 'new-password'))[0], 401)
         for code, error, *args in ((3, 'no password', 'add', 'x'), (3, 'no user exists', 'change', 'x', '-type', 'admin'),
                                    (3, 'unknown permission fly', 'add', 'x', '-permission', 'fly'), (2, 'Must specify', 'add')):
-            got = run(*args, password='pw\n' if error != 'no password' else '')
+            got = run(*args, password='password\n' if error != 'no password' else '')
             self.assertEqual(got.returncode, code)
             self.assertIn(error, got.stderr)
 
@@ -324,7 +324,7 @@ class Users(Guarded):
         self.server.stop()
         self.server.start(wait=False)
         wait_for('it answers', lambda: self.reachable(self.server))
-        self.assertEqual(self.ask('GET', '/tasks', ('root', 'toor'))[0], 200)
+        self.assertEqual(self.ask('GET', '/tasks', ('root', 'toor-toor'))[0], 200)
 
 
 class InACluster(Guarded):
@@ -333,16 +333,16 @@ class InACluster(Guarded):
     def test_users_reach_every_member(self):
         a, b = self.cluster.members
         self.create_admin()
-        subprocess.run([BUILD / 'cmd/kapacitor-ctl', '-url', f'http://root:toor@127.0.0.1:{a.http}', 'member', 'add',
+        subprocess.run([BUILD / 'cmd/kapacitor-ctl', '-url', f'http://root:toor-toor@127.0.0.1:{a.http}', 'member', 'add',
                         b.rpc_address], check=True, timeout=30)
-        wait_for('the other knows the user', lambda: self.ask('GET', '/tasks', ('root', 'toor'), member=b)[0] == 200)
-        self.ask('PATCH', '/users/root', ('root', 'toor'), {'password': 'changed'}, member=b)
-        wait_for('the change comes back', lambda: self.ask('GET', '/tasks', ('root', 'changed'))[0] == 200)
-        self.assertEqual(self.ask('GET', '/tasks', ('root', 'toor'))[0], 401)
+        wait_for('the other knows the user', lambda: self.ask('GET', '/tasks', ('root', 'toor-toor'), member=b)[0] == 200)
+        self.ask('PATCH', '/users/root', ('root', 'toor-toor'), {'password': 'changed-password'}, member=b)
+        wait_for('the change comes back', lambda: self.ask('GET', '/tasks', ('root', 'changed-password'))[0] == 200)
+        self.assertEqual(self.ask('GET', '/tasks', ('root', 'toor-toor'))[0], 401)
 
     def test_a_member_that_missed_a_revocation_refuses_the_token(self):
         a, b = self.cluster.members
-        admin = ('root', 'toor')
+        admin = ('root', 'toor-toor')
         self.create_admin()
         self.ask('POST', '/cluster/members', admin, {'rpc-address': b.rpc_address})
         token = {'Authorization': 'Bearer ' + self.ask('POST', '/tokens', admin, {'name': 'ci'})[1]['token']}

@@ -529,7 +529,7 @@ class Description(WithServer):
         wait_for('it is recorded', lambda: self.server.request('GET', b + '/recordings/rec')[0] == 200)
         self.call('POST', b + '/replays', b + '/replays', {'id': 'rep', 'task': 'cpu', 'recording': 'rec'}, 201)
         wait_for('it is replayed', lambda: self.server.request('GET', b + '/replays/rep')[0] == 200)
-        self.call('POST', b + '/users', b + '/users', {'name': 'bob', 'password': 'x', 'permissions': ['api']})
+        self.call('POST', b + '/users', b + '/users', {'name': 'bob', 'password': 'password', 'permissions': ['api']})
         for kind, value in (('people', {'id': 'ann', 'contacts': [{'kind': 'log', 'options': {'path': '/dev/null'}}]}),
                             ('schedules', {'id': 'db', 'rotations': [{'people': 'ann'}, {'people': 'ben', 'hours': '09:00-17:00'}]}),
                             ('overrides', {'schedule': 'db', 'person': 'ann', 'to': '2099-01-01'})):

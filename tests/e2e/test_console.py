@@ -726,7 +726,7 @@ class Login(unittest.TestCase):
         member = cluster.members[0]
         member.config.write_text(member.config.read_text().replace('log-enabled = false', 'log-enabled = false\n  auth-enabled = true'))
         cluster.start()
-        member.post('/users', {'name': 'root', 'password': 'secret', 'type': 'admin'})
+        member.post('/users', {'name': 'root', 'password': 'a-secret', 'type': 'admin'})
         b = chromium()
         b.screen(1440, 900, False)
         b.open(member.url + '/tasks?u=root&p=wrong')
@@ -741,7 +741,7 @@ class Login(unittest.TestCase):
         b.sees('the name or the password is wrong')
         b.click('input[type=password]')
         b.press('Control+a')
-        b.type('secret')
+        b.type('a-secret')
         b.press('Enter')
         b.sees('0 rules', 'Sign out')
         # A login ends while the user types.
@@ -755,7 +755,7 @@ class Login(unittest.TestCase):
         b.click('input[autocomplete=username]')
         b.type('root')
         b.press('Tab')
-        b.type('secret')
+        b.type('a-secret')
         b.press('Enter')
         b.sees('Not silenced. You were signed out. Please try again.')
         self.assertEqual((b.eval('document.title'), b.eval('document.querySelector("#why").value')), ('New silence · Kapacitor', 'a new disk'))
@@ -765,25 +765,25 @@ class Login(unittest.TestCase):
         b.sees('Nothing is silenced')
         b.open(member.url + '/tasks')
         b.sees('0 rules')
-        member.request('POST', '/kapacitor/v1/users', {'name': 'feed', 'password': 'feed', 'type': 'normal', 'permissions': ['write_points']},
-                       {'Authorization': 'Basic ' + base64.b64encode(b'root:secret').decode()})
+        member.request('POST', '/kapacitor/v1/users', {'name': 'feed', 'password': 'password', 'type': 'normal', 'permissions': ['write_points']},
+                       {'Authorization': 'Basic ' + base64.b64encode(b'root:a-secret').decode()})
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText == "Sign out").click()')
         b.sees('With your name')
         b.click('input[autocomplete=username]')
         b.type('feed')
         b.press('Tab')
-        b.type('feed')
+        b.type('password')
         b.press('Enter')
         b.sees('feed is not allowed to see this', 'read_api')
         # Who may only look sees all and finds nothing to change it with.
-        member.request('POST', '/kapacitor/v1/users', {'name': 'eve', 'password': 'eve', 'type': 'normal', 'permissions': ['read_api']},
-                       {'Authorization': 'Basic ' + base64.b64encode(b'root:secret').decode()})
+        member.request('POST', '/kapacitor/v1/users', {'name': 'eve', 'password': 'password', 'type': 'normal', 'permissions': ['read_api']},
+                       {'Authorization': 'Basic ' + base64.b64encode(b'root:a-secret').decode()})
         b.click('input[autocomplete=username]')
         b.press('Control+a')
         b.type('eve')
         b.press('Tab')
         b.press('Control+a')
-        b.type('eve')
+        b.type('password')
         b.press('Enter')
         b.sees('read only', '0 rules')
         for path, text in (('/silences', 'Nothing is silenced'), ('/cluster', 'This member'), ('/deliveries', 'no handlers'), ('/', 'No rule is running, so nothing can alert')):
@@ -792,7 +792,7 @@ class Login(unittest.TestCase):
             names = b.eval('[...document.querySelectorAll("main button")].map((b) => b.innerText)')
             self.assertEqual([n for n in names if re.search('silence|Add|Remove|Disable|Send|cknowledge|New', n)], [], path)
         # What was sent is for those who see the options of handlers.
-        root, eve = ({'Authorization': 'Basic ' + base64.b64encode(who).decode()} for who in (b'root:secret', b'eve:eve'))
+        root, eve = ({'Authorization': 'Basic ' + base64.b64encode(who).decode()} for who in (b'root:a-secret', b'eve:password'))
         path = '/kapacitor/v1/'
         handler = {'id': 'file', 'kind': 'log', 'options': {'path': f'{cluster.folder}/alerts.log'}}
         member.request('POST', path + 'alerts/topics/disk/handlers', handler, root)
@@ -805,13 +805,13 @@ class Login(unittest.TestCase):
         self.assertEqual((first(eve)['event'], first(eve).get('body')), ('a', None))
         self.assertEqual(['alerts.log' in member.request('GET', path + 'alerts/receivers', headers=who)[1] for who in (root, eve)], [True, False])
         # A responder acknowledges and silences, but does not end alerts.
-        member.request('POST', path + 'users', {'name': 'ann', 'password': 'ann', 'type': 'normal', 'permissions': ['respond_api']}, root)
+        member.request('POST', path + 'users', {'name': 'ann', 'password': 'password', 'type': 'normal', 'permissions': ['respond_api']}, root)
         b.devtools('Network.clearBrowserCookies', {})
         b.open(member.url + '/alerts/disk/a')
         b.until('document.activeElement.matches("input[autocomplete=username]")', 10)
         b.type('ann')
         b.press('Tab')
-        b.type('ann\n')
+        b.type('password\n')
         b.sees('Silence…', 'What happened')
         self.assertNotRegex(b.text(), 'read only|End…')
         b.press('a')

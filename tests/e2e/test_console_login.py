@@ -12,7 +12,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster  # noqa: E402
 from test_console import BUILD, chromium  # noqa: E402
 
-ROOT_LOGIN = {'Authorization': 'Basic ' + base64.b64encode(b'root:secret').decode()}
+ROOT_LOGIN = {'Authorization': 'Basic ' + base64.b64encode(b'root:a-secret').decode()}
 
 
 class EndedLogin(unittest.TestCase):
@@ -23,7 +23,7 @@ class EndedLogin(unittest.TestCase):
         config = self.member.config
         config.write_text(config.read_text().replace('log-enabled = false', 'log-enabled = false\n  auth-enabled = true'))
         cluster.start()
-        self.member.post('/users', {'name': 'root', 'password': 'secret', 'type': 'admin'})
+        self.member.post('/users', {'name': 'root', 'password': 'a-secret', 'type': 'admin'})
         self.browser = chromium()
         self.browser.screen(1440, 900, False)
 
@@ -31,7 +31,7 @@ class EndedLogin(unittest.TestCase):
         self.browser.until('document.activeElement.matches("input[autocomplete=username]")', 15)
         self.browser.type('root')
         self.browser.press('Tab')
-        self.browser.type('secret\n')
+        self.browser.type('a-secret\n')
         self.browser.until('!document.querySelector(".login-form")', 10)
         self.browser.sees('Live from')
 

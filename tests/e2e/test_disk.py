@@ -207,7 +207,7 @@ class FullDisk(unittest.TestCase):
             except OSError:
                 return False
         wait_for('it answers', answers)
-        user = {'name': 'root', 'password': 'toor', 'type': 'admin'}
+        user = {'name': 'root', 'password': 'toor-toor', 'type': 'admin'}
         self.assertEqual(member.request('POST', '/kapacitor/v1/users', user)[0], 200)
         disk.fill()
 
@@ -215,7 +215,7 @@ class FullDisk(unittest.TestCase):
             """The cookie, and whether the store refused the session."""
             disk.fill()
             connection = member.connect(10)
-            connection.request('POST', '/kapacitor/v1/login', json.dumps({'name': 'root', 'password': 'toor'}))
+            connection.request('POST', '/kapacitor/v1/login', json.dumps({'name': 'root', 'password': 'toor-toor'}))
             answer = connection.getresponse()
             self.assertEqual(answer.status, 200, answer.read())
             cookie = {'Cookie': answer.getheader('Set-Cookie').split(';')[0]}

@@ -18,7 +18,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-ROOT = {'Authorization': 'Basic ' + base64.b64encode(b'root:toor').decode()}
+ROOT = {'Authorization': 'Basic ' + base64.b64encode(b'root:toor-toor').decode()}
 
 
 class WithMembers(unittest.TestCase):
@@ -47,8 +47,8 @@ class Joining(WithMembers):
         ours, foreign = self.members(('ours', 'foreign'), auth=True)
         for member in (ours, foreign):
             self.assertEqual(member.request('POST', '/kapacitor/v1/users',
-                                            {'name': 'root', 'password': 'toor', 'type': 'admin'})[0], 200)
-        self.ask(ours, 'POST', '/users', {'name': 'reader', 'password': 'x', 'type': 'normal', 'permissions': ['api']})
+                                            {'name': 'root', 'password': 'toor-toor', 'type': 'admin'})[0], 200)
+        self.ask(ours, 'POST', '/users', {'name': 'reader', 'password': 'password', 'type': 'normal', 'permissions': ['api']})
         status, answer = self.add(foreign, ours)
         self.assertEqual(status, 409, answer)
         self.assertIn('has an admin, who must consent', answer['error'])
@@ -56,12 +56,12 @@ class Joining(WithMembers):
         before = self.ask(ours, 'GET', '/cluster')[1]
         self.assertEqual((before['state'], len(before['members'])), ('uninitialized', 1))
 
-        reader = {'Authorization': 'Basic ' + base64.b64encode(b'reader:x').decode()}
+        reader = {'Authorization': 'Basic ' + base64.b64encode(b'reader:password').decode()}
         self.assertEqual(ours.request('POST', '/kapacitor/v1/cluster/join-token', None, reader)[0], 403)
-        os.environ['KAPACITOR_URL'] = f'http://root:toor@127.0.0.1:{ours.http}'
+        os.environ['KAPACITOR_URL'] = f'http://root:toor-toor@127.0.0.1:{ours.http}'
         token = ours.folder / 'token'
         token.write_text(self.ctl('member', 'token'))
-        os.environ['KAPACITOR_URL'] = f'http://root:toor@127.0.0.1:{foreign.http}'
+        os.environ['KAPACITOR_URL'] = f'http://root:toor-toor@127.0.0.1:{foreign.http}'
         self.assertIn('added', self.ctl('member', 'add', '-token-file', str(token), ours.rpc_address))
         wait_for('it lists both', lambda: len(self.ask(ours, 'GET', '/cluster')[1]['members']) == 2)
         for member in (ours, foreign):
@@ -77,7 +77,7 @@ class Joining(WithMembers):
         ours, foreign, fresh = self.members(('ours', 'foreign', 'fresh'), auth=True)
         for member in (ours, foreign):
             self.assertEqual(member.request('POST', '/kapacitor/v1/users',
-                                            {'name': 'root', 'password': 'toor', 'type': 'admin'})[0], 200)
+                                            {'name': 'root', 'password': 'toor-toor', 'type': 'admin'})[0], 200)
         self.assertEqual(self.add(ours, fresh)[0], 200)
         token = self.ask(foreign, 'POST', '/cluster/join-token')[1]
         self.assertEqual(self.add(ours, foreign, **token)[0], 200)

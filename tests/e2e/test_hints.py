@@ -474,14 +474,14 @@ class Notifications(Scene):
 
 class Credentials(Scene):
     def setUp(self):
-        self.start('[auth]\nbcrypt-cost = 4\nfirst-admin = "root"\nfirst-admin-password = "first"\n')
+        self.start('[auth]\nbcrypt-cost = 4\nfirst-admin = "root"\nfirst-admin-password = "first-password"\n')
         wait_for('the admin exists', lambda: self.member.get('/users/root'))
-        self.member.post('/users', {'name': 'ben', 'password': 'ben', 'type': 'normal', 'permissions': ['all']})
+        self.member.post('/users', {'name': 'ben', 'password': 'password', 'type': 'normal', 'permissions': ['all']})
         edit_config(self.member, '[http]', '[http]\nauth-enabled = true')
         restart(self.member)
 
     def run_as_admin(self, *args, code=0):
-        return self.run_client('-url', self.member.url.replace('//', '//root:first@'), *args, code=code)
+        return self.run_client('-url', self.member.url.replace('//', '//root:first-password@'), *args, code=code)
 
     def get_status_code(self, login, method='GET', path='/users', body=None):
         credentials = f'Basic {base64.b64encode(login.encode()).decode()}' if ':' in login else f'Bearer {login}'
@@ -497,7 +497,7 @@ class Credentials(Scene):
         self.assertEqual(re.findall(r'the token (\w+) of', self.run_as_admin('status')), ['soon'])
         wait_for('the token is refused', lambda: self.write_with(tokens['agents']) == 401)
         self.assertRegex(self.run_as_admin('status', code=5), r'Problem: .*token agents of user root .*\[TokenRefused\]')
-        for login, body, status in (tokens['soon'], {}, 403), ('ben:ben', {}, 403), ('root:first', {'duration': '-1d'}, 400):
+        for login, body, status in (tokens['soon'], {}, 403), ('ben:password', {}, 403), ('root:first-password', {'duration': '-1d'}, 400):
             self.assertEqual(self.get_status_code(login, 'PATCH', '/tokens/soon?user=root', body), status)
         for name in 'agents', 'soon':
             self.run_as_admin('token', 'extend', name, '-for', '365d')
@@ -518,7 +518,7 @@ class Credentials(Scene):
             reload()
             wait_for('the password works', lambda: self.get_status_code(f'{name}:{password}') == 200, 30)
             self.assertFalse(request.exists())
-        self.assertEqual(self.get_status_code('root:first'), 401)
+        self.assertEqual(self.get_status_code('root:first-password'), 401)
 
 
 if __name__ == '__main__':

@@ -94,13 +94,13 @@ class Joining(unittest.TestCase):
             member.start(wait=False)
         for member in members:
             wait_for('it answers', member.answers)
-        root = basic('root', 'secret')
+        root = basic('root', 'a-secret')
         a, *_, c = members
 
         def listed(member):
             status, text = member.request('GET', '/kapacitor/v1/cluster', None, root)
             return (text.count('"alive"'), text.count('"gossip-address"')) if status == 200 else (0, 0)
-        status, text = a.request('POST', '/kapacitor/v1/users', {'name': 'root', 'password': 'secret', 'type': 'admin'})
+        status, text = a.request('POST', '/kapacitor/v1/users', {'name': 'root', 'password': 'a-secret', 'type': 'admin'})
         self.assertEqual(status, 200, text)
         for member in members:
             wait_for('all are one cluster, with one admin', lambda m=member: listed(m) == (3, 3))
@@ -219,13 +219,13 @@ class NotWhatItSeems(unittest.TestCase):
             (files / f'{name}.tick').write_text('dbrp "d"."r"\n' + ALERT)
         for member in members:
             member.config.write_text(member.config.read_text().replace(
-                '[http]\n', '[auth]\nbcrypt-cost = 4\nfirst-admin = "root"\nfirst-admin-password = "first"\n'
+                '[http]\n', '[auth]\nbcrypt-cost = 4\nfirst-admin = "root"\nfirst-admin-password = "first-password"\n'
                 '[http]\nauth-enabled = true\n').replace(
                 '[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{files.parent}"'))
         self.start(members)
-        first, second = basic('root', 'first'), basic('root', 'second')
+        first, second = basic('root', 'first-password'), basic('root', 'second-password')
         self.assertEqual(a.request('PATCH', '/kapacitor/v1/tasks/disabled', {'status': 'disabled'}, first)[0], 200)
-        self.assertEqual(a.request('PATCH', '/kapacitor/v1/users/root', {'password': 'second'}, first)[0], 200)
+        self.assertEqual(a.request('PATCH', '/kapacitor/v1/users/root', {'password': 'second-password'}, first)[0], 200)
         c.stop()
         shutil.rmtree(c.folder / 'data')
         (files / 'changed.tick').write_text('dbrp "d"."r"\n' + ALERT + '// newer\n')

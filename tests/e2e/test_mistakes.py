@@ -161,7 +161,7 @@ class Mistakes(unittest.TestCase):
         routes = '\n---\n'.join(json.dumps({'topic': 't', 'id': name, 'repeat': '1d', **LOG}) for name in 'gh')
         files = {'tasks/a.tick': make_rule('a', 't'), 'tasks/a.test.yaml': 'script: a.tick\ncases: []\n', 'handlers/routes.yaml': routes,
                  'people/ann.json': {'contacts': [LOG]}, 'schedules/ops.yml': '# ours\nrotations: [{people: ann}]\n',
-                 'users/bob.yaml': 'permissions: [api]\npassword: x\n', 'config/slack@ops.yaml': 'channel: ops\n'}
+                 'users/bob.yaml': 'permissions: [api]\npassword: password\n', 'config/slack@ops.yaml': 'channel: ops\n'}
         root = self.write_files(files)
         self.assertEqual(self.run_client('check', '-strict', root, *(root / name for name in files)), '')
         self.assertIn('7 added', self.run_client('apply', root))

@@ -382,9 +382,9 @@ class Running(unittest.TestCase):
             pair = base64.b64encode(':'.join(user).encode()).decode()
             return member.request(method, path, body, {'Authorization': f'Basic {pair}'})
 
-        root, lesser = ('root', canaries['user']), ('lesser', 'pw')
+        root, lesser = ('root', canaries['user']), ('lesser', 'password')
         member.request('POST', '/kapacitor/v1/users', {'name': root[0], 'password': root[1], 'type': 'admin'})
-        ask('POST', '/kapacitor/v1/users', root, {'name': 'lesser', 'password': 'pw', 'permissions': ['api', 'config_api', 'write_points']})
+        ask('POST', '/kapacitor/v1/users', root, {'name': 'lesser', 'password': 'password', 'permissions': ['api', 'config_api', 'write_points']})
         ask('POST', '/kapacitor/v1/config/pushover/', root, {'set': {'token': canaries['option']}})
         task = {'id': 't', 'type': 'stream', 'status': 'enabled', 'dbrps': [{'db': 'd', 'rp': 'r'}],
                 'script': "stream|from()|alert().crit(lambda: TRUE).slack().telegram()"}

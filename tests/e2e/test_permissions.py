@@ -51,7 +51,7 @@ def may_call(user, way, who):
 class Permissions(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cluster = Cluster(BUILD, ('serverA',), '[auth]\n  bcrypt-cost = 4\n  first-admin = "root"\n  first-admin-password = "pw"\n' + SSO)
+        cluster = Cluster(BUILD, ('serverA',), '[auth]\n  bcrypt-cost = 4\n  first-admin = "root"\n  first-admin-password = "password"\n' + SSO)
         cls.addClassCleanup(cluster.__exit__, None, None, None)
         cls.server, cls.folder = cluster.members[0], cluster.folder
         http = '[http]\n  auth-enabled = true\n  user-header = "X-User"\n  trusted-proxies = ["127.0.0.1/32"]\n'
@@ -59,7 +59,7 @@ class Permissions(unittest.TestCase):
         cls.server.start()
         wait_for('the first admin', lambda: 'the first admin was created' in cls.server.log.read_text())
         for name, permissions in USERS.items():
-            cls.server.request('POST', f'{API}/users', {'name': name, 'password': 'pw', 'type': 'normal', 'permissions': permissions}, cls.login('root'))
+            cls.server.request('POST', f'{API}/users', {'name': name, 'password': 'password', 'type': 'normal', 'permissions': permissions}, cls.login('root'))
         # Tokens and the proxy's users have the name of an admin, which must not give them that admin's permissions.
         cls.logins = {('', 'password'): {}}
         for name in (*USERS, 'root'):
@@ -71,7 +71,7 @@ class Permissions(unittest.TestCase):
 
     @staticmethod
     def login(user):
-        return {'Authorization': 'Basic ' + base64.b64encode(f'{user}:pw'.encode()).decode()} if user else {}
+        return {'Authorization': 'Basic ' + base64.b64encode(f'{user}:password'.encode()).decode()} if user else {}
 
     def ask(self, user, method, path, body=None, way='password'):
         return self.server.request(method, API + path, body, self.logins[user, way], 30)

@@ -14,7 +14,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, requires, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-FIRST_ADMIN = '[auth]\nbcrypt-cost = 4\nfirst-admin = "root"\nfirst-admin-password = "pw"\n'
+FIRST_ADMIN = '[auth]\nbcrypt-cost = 4\nfirst-admin = "root"\nfirst-admin-password = "password"\n'
 SECRET = 'f' * 32
 
 
@@ -23,7 +23,7 @@ def add_keys(member, section, keys):
 
 
 def request(member, user, method, path, body=None):
-    status, text = member.request(method, path if path.startswith('/api/') else '/kapacitor/v1' + path, body, {'Authorization': f'Token {user}:pw'})
+    status, text = member.request(method, path if path.startswith('/api/') else '/kapacitor/v1' + path, body, {'Authorization': f'Token {user}:password'})
     return status, json.loads(text or 'null')
 
 
@@ -33,7 +33,7 @@ class Logins(unittest.TestCase):
         cls.server = cls.enterClassContext(Cluster(BUILD, ('single',), FIRST_ADMIN)).members[0]
         add_keys(cls.server, 'http', 'auth-enabled = true')
         cls.server.start()
-        wait_for('a user is added', lambda: request(cls.server, 'root', 'POST', '/users', {'name': 'rita', 'password': 'pw', 'permissions': ['api']})[0] == 200)
+        wait_for('a user is added', lambda: request(cls.server, 'root', 'POST', '/users', {'name': 'rita', 'password': 'password', 'permissions': ['api']})[0] == 200)
 
     def call(self, user, method, path, body=None, status=200):
         response = request(self.server, user, method, path, body)
@@ -41,7 +41,7 @@ class Logins(unittest.TestCase):
         return response[1]
 
     def test_the_last_admin_stays(self):
-        self.call('root', 'POST', '/users', {'name': 'second', 'password': 'pw', 'type': 'admin'})
+        self.call('root', 'POST', '/users', {'name': 'second', 'password': 'password', 'type': 'admin'})
         self.call('second', 'PATCH', '/users/root', {'type': 'normal'})
         self.assertIn('second is the only admin', self.call('second', 'DELETE', '/users/second', status=409)['error'])
         self.call('second', 'PATCH', '/users/second', {'type': 'normal'}, 409)
@@ -66,7 +66,7 @@ class Logins(unittest.TestCase):
         folder = self.server.folder / 'site/silences'
         folder.mkdir(parents=True)
         (folder / 'nights.yaml').write_text('topic: t\nauthor: boss\nwindows: sun 02:00-04:00\n')
-        command = [BUILD / 'cmd/kapacitor', '-url', self.server.url.replace('//', '//rita:pw@'), 'apply', folder.parent]
+        command = [BUILD / 'cmd/kapacitor', '-url', self.server.url.replace('//', '//rita:password@'), 'apply', folder.parent]
         for result in '1 added', '1 unchanged':
             self.assertIn(result, subprocess.run(command, capture_output=True, text=True, timeout=60).stdout)
 
@@ -135,7 +135,7 @@ class OpenPort(unittest.TestCase):
         add_keys(self.server, 'http', 'auth-enabled = true')
         self.server.start()
         wait_for('the log has the warning', lambda: 'the RPC port is open' in self.server.log.read_text(), 60)
-        self.server.post('/users', {'name': 'root', 'password': 'pw', 'type': 'admin'})
+        self.server.post('/users', {'name': 'root', 'password': 'password', 'type': 'admin'})
         wait_for('the warning ends', lambda: not self.is_warned())
 
     def test_a_secret_closes_the_port_unless_it_has_plain_text(self):

@@ -159,7 +159,7 @@ class Secrets(unittest.TestCase):
         server.command = lambda: command
         server.start()
         wait_for('the admin exists', lambda: self.request(self.admin, 'GET', '/kapacitor/v1/users')[0] == 200)
-        self.post('/users', {'name': 'reader', 'password': 'pw', 'permissions': ['read_api']})
+        self.post('/users', {'name': 'reader', 'password': 'password', 'permissions': ['read_api']})
 
     def request(self, login, method, path, body=None):
         return self.server.request(method, path, body, {'Authorization': 'Token ' + login})
@@ -168,7 +168,7 @@ class Secrets(unittest.TestCase):
         return self.server.post(path, body, headers={'Authorization': 'Token ' + self.admin})
 
     def read(self, path):
-        status, text = self.request('reader:pw', 'GET', '/kapacitor/v1' + path)
+        status, text = self.request('reader:password', 'GET', '/kapacitor/v1' + path)
         self.assertEqual(status, 200, text)
         self.assert_no_secret(path, text)
         return json.loads(text)
@@ -233,7 +233,7 @@ class Secrets(unittest.TestCase):
     def search_responses(self, handlers):
         for path in re.findall(r'(?m)^\| `(\S+)` \| .*`read_api` \| GET', PERMISSIONS):
             if not ENDLESS.search(path):
-                self.assert_no_secret(path, self.request('reader:pw', 'GET', path)[1])
+                self.assert_no_secret(path, self.request('reader:password', 'GET', path)[1])
         alert = 'alertmanager/' + self.read('/alerts/events')['events'][0]['id']
         for path in ('/alerts/topics/alertmanager/handlers', f'/alerts/why/{alert}', f'/alerts/events/{alert}', '/oncall/people/ann',
                      '/oncall/schedules/ops', *(f'/alerts/topics/alertmanager/handlers/{name}' for name in handlers),

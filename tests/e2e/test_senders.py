@@ -20,8 +20,8 @@ from twilio_service import Twilio  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 API = '/kapacitor/v1'
-AUTH = '[auth]\n  bcrypt-cost = 4\n  first-admin = "root"\n  first-admin-password = "pw"\n'
-ROOT_LOGIN = {'Authorization': 'Basic ' + base64.b64encode(b'root:pw').decode()}
+AUTH = '[auth]\n  bcrypt-cost = 4\n  first-admin = "root"\n  first-admin-password = "password"\n'
+ROOT_LOGIN = {'Authorization': 'Basic ' + base64.b64encode(b'root:password').decode()}
 
 
 class Site(unittest.TestCase):
@@ -54,12 +54,12 @@ class Site(unittest.TestCase):
 
 class ByHand(Site):
     def run_as(self, user, *args):
-        url = self.server.url.replace('://', f'://{user}:pw@')
+        url = self.server.url.replace('://', f'://{user}:password@')
         done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', url, *args], capture_output=True, text=True, timeout=60)
         return done.returncode, done.stdout + done.stderr
 
     def test_a_responder_pages_a_schedule_and_ends_only_that_alert(self):
-        self.post('/users', {'name': 'ben', 'password': 'pw', 'type': 'normal', 'permissions': ['respond_api']})
+        self.post('/users', {'name': 'ben', 'password': 'password', 'type': 'normal', 'permissions': ['respond_api']})
         message = 'The shop shows <b>{{ .ID }}</b> & "errors"'
         code, text = self.run_as('ben', 'alert', 'raise', 'web', message, 'team=shop')
         self.assertEqual((code, 'schedule web: ann' in text), (0, True), text)

@@ -30,7 +30,7 @@ def in_days(days):
 
 
 def make_login(name):
-    return {'Authorization': 'Basic ' + base64.b64encode(f'{name}:secret'.encode()).decode()}
+    return {'Authorization': 'Basic ' + base64.b64encode(f'{name}:a-secret'.encode()).decode()}
 
 
 def make_phone(to, **more):
@@ -51,12 +51,12 @@ class Team(unittest.TestCase):
             self.server.config.write_text(self.server.config.read_text().replace('[http]\n', '[http]\nauth-enabled = true\n'))
         cluster.start()
         if has_users:
-            self.server.post('/users', {'name': 'root', 'password': 'secret', 'type': 'admin'})
+            self.server.post('/users', {'name': 'root', 'password': 'a-secret', 'type': 'admin'})
             for name in 'ann', 'ben':
                 self.add_user(name, 'respond_api')
 
     def add_user(self, name, permission):
-        self.call('POST', '/users', {'name': name, 'password': 'secret', 'type': 'normal', 'permissions': [permission]})
+        self.call('POST', '/users', {'name': name, 'password': 'a-secret', 'type': 'normal', 'permissions': [permission]})
 
     def call(self, method, path, body=None, user='root', status=(200, 201, 204)):
         got, text = self.server.request(method, API + path, body, user if isinstance(user, dict) else make_login(user))

@@ -228,9 +228,9 @@ class Forms(InBrowser):
     @soak_only
     def test_an_admin_adds_a_person_with_a_login_and_a_service(self):
         self.start(http='auth-enabled = true')
-        self.member.post('/users', {'name': 'root', 'password': 'secret', 'type': 'admin'})
+        self.member.post('/users', {'name': 'root', 'password': 'a-secret', 'type': 'admin'})
         self.browser.open(f'{self.member.url}/oncall')
-        self.sign_in('root', 'secret')
+        self.sign_in('root', 'a-secret')
         self.click('New person')
         self.browser.sees('Email is not set up yet')
         self.browser.click('[name=login]')

@@ -38,8 +38,8 @@ class RestoredAccess(unittest.TestCase):
         wait_one_view(self.cluster.members)
         self.first = a = self.cluster.members[0]
         for name in 'root', 'ben':
-            a.post('/users', {'name': name, 'password': 'pw', 'type': 'admin'})
-        a.post('/users', {'name': 'ann', 'password': 'pw', 'permissions': ['api']})
+            a.post('/users', {'name': name, 'password': 'password', 'type': 'admin'})
+        a.post('/users', {'name': 'ann', 'password': 'password', 'permissions': ['api']})
         self.tokens = {name: self.add_token(name, user) for name, user in (('leaked', 'root'), ('given', 'ben'), ('extended', 'root'), ('same', 'root'))}
         a.post('/oncall/people', {'id': 'ben', 'contacts': [{'kind': 'post', 'options': {'url': a.url}}]})
         a.post('/tasks', {'id': 'cpu', 'script': 'dbrp "d"."r" stream|from()|log()'})
@@ -57,8 +57,8 @@ class RestoredAccess(unittest.TestCase):
         for command in ('token give given root -user ben', 'user delete ben', 'oncall delete person ben', 'token delete leaked -user root',
                         'token extend extended -user root -for 365d', 'user change ann -permission read_api', 'task delete cpu'):
             self.first.client('kapacitor', *command.split())
-        self.assertEqual(self.first.request('PATCH', f'{API}/users/ann', {'password': 'new'})[0], 200)
-        self.first.post('/users', {'name': 'eva', 'password': 'pw', 'permissions': ['api']})
+        self.assertEqual(self.first.request('PATCH', f'{API}/users/ann', {'password': 'new-password'})[0], 200)
+        self.first.post('/users', {'name': 'eva', 'password': 'password', 'permissions': ['api']})
         self.tokens['new'] = self.add_token('new', 'root')
         self.present = list_access(self.first)
 
@@ -106,9 +106,9 @@ class RestoredAccess(unittest.TestCase):
         last.stop()
         last.config.write_text(last.config.read_text().replace('[http]\n', '[http]\nauth-enabled = true\n'))
         last.start()
-        wait_for('it accepts logins', lambda: get_status(last, 'root:pw') == 200)
-        logins = {**self.tokens, **{login: login for login in ('ben:pw', 'ann:pw', 'ann:new', 'eva:pw')}}
-        self.assertEqual({name for name, secret in logins.items() if get_status(last, secret) != 200}, {'leaked', 'ben:pw', 'ann:pw'})
+        wait_for('it accepts logins', lambda: get_status(last, 'root:password') == 200)
+        logins = {**self.tokens, **{login: login for login in ('ben:password', 'ann:password', 'ann:new-password', 'eva:password')}}
+        self.assertEqual({name for name, secret in logins.items() if get_status(last, secret) != 200}, {'leaked', 'ben:password', 'ann:password'})
 
     def test_ended_links_stay_ended_only_with_the_flag(self):
         self.start('a')

@@ -26,10 +26,10 @@ class LockedOut(unittest.TestCase):
         self.cluster = self.enterContext(Cluster(BUILD, names, '[auth]\nbcrypt-cost = 4\n')).start().join()
         self.first, self.last = self.cluster.members[0], self.cluster.members[-1]
         wait_one_view(self.cluster.members)
-        self.first.post('/users', {'name': 'root', 'password': 'pw', 'type': 'admin'})
+        self.first.post('/users', {'name': 'root', 'password': 'password', 'type': 'admin'})
         self.first.request('PUT', f'{API}/alerts/heartbeats/job', {'interval': '1h', 'topic': 'db'})
         for user in 'ann', 'robots':
-            self.first.post('/users', {'name': user, 'password': 'pw', 'permissions': ['api', 'write_points']})
+            self.first.post('/users', {'name': user, 'password': 'password', 'permissions': ['api', 'write_points']})
         self.tokens = {name: self.first.post('/tokens', {'name': name, 'user': 'ann', 'permissions': [permission]})['token']
                        for name, permission in (('telegraf', 'write_points'), ('prometheus', 'post_alerts'), ('spare', 'post_alerts'))}
         wait_equal('all have the tokens', lambda: len(self.last.get('/tokens')['tokens']), 3)
@@ -38,18 +38,18 @@ class LockedOut(unittest.TestCase):
             member.config.write_text(member.config.read_text().replace('[http]\n', '[http]\nauth-enabled = true\n'))
         self.cluster.start()
         for route in ROUTES:
-            wait_for('it accepts requests', lambda: self.send(route, 'root:pw') < 300, 40)
+            wait_for('it accepts requests', lambda: self.send(route, 'root:password') < 300, 40)
 
     def send(self, route, secret):
         return self.last.request('POST', *ROUTES[route], log_in(secret))[0]
 
     def run_client(self, *args, user='root', code=0):
-        result = self.first.client('kapacitor', '-url', self.first.url.replace('//', f'//{user}:pw@'), *args, check=False)
+        result = self.first.client('kapacitor', '-url', self.first.url.replace('//', f'//{user}:password@'), *args, check=False)
         self.assertEqual(result[0], code, result[1])
         return result[1]
 
     def list_refusals(self):
-        problems = json.loads(self.first.request('GET', f'{API}/cluster/status', None, log_in('root:pw'))[1])['problem-list']
+        problems = json.loads(self.first.request('GET', f'{API}/cluster/status', None, log_in('root:password'))[1])['problem-list']
         return {p['subject']: p['text'].split('because ')[1] for p in problems if p['name'].endswith('Refused')}
 
     def test_deleting_a_user_names_the_tokens_that_any_member_has_seen_and_their_senders_become_a_problem(self):
@@ -63,26 +63,26 @@ class LockedOut(unittest.TestCase):
     def test_a_problem_has_the_reason_and_ends_with_the_repair(self):
         self.start('a')
         token = self.tokens['prometheus']
-        self.assertEqual([self.send('alerts', token), self.send('alerts', 'ann:pw'), self.send('points', 'ann:pw')], [200, 200, 204])
+        self.assertEqual([self.send('alerts', token), self.send('alerts', 'ann:password'), self.send('points', 'ann:password')], [200, 200, 204])
         self.assertRegex(self.run_client('user', 'change', 'ann', '-permission', 'write_points'), 'lose permissions: prometheus;')
-        self.assertEqual([self.send('alerts', token), self.send('alerts', 'ann:pw'), self.send('points', 'ann:pw')], [403, 403, 204])
+        self.assertEqual([self.send('alerts', token), self.send('alerts', 'ann:password'), self.send('points', 'ann:password')], [403, 403, 204])
         self.assertEqual(self.list_refusals(), dict.fromkeys(('ann/prometheus', 'ann'), 'the user lacks the permission post_alerts'))
         self.assertEqual(self.run_client('user', 'change', 'ann', '-permission', 'all'), '')
         self.assertEqual(self.list_refusals(), {})
 
-        self.assertEqual([self.send('alerts', token), self.send('alerts', 'ann:pw')], [200, 200])
-        self.first.request('PATCH', f'{API}/users/ann', {'password': 'another'}, log_in('root:pw'))
+        self.assertEqual([self.send('alerts', token), self.send('alerts', 'ann:password')], [200, 200])
+        self.first.request('PATCH', f'{API}/users/ann', {'password': 'another-one'}, log_in('root:password'))
         self.run_client('token', 'delete', 'prometheus', '-user', 'ann')
         self.run_client('token', 'add', 'prometheus', '-user', 'ann')
-        self.assertEqual([self.send('alerts', token), self.send('alerts', 'ann:pw'), self.send('alerts', 'ann:another')], [401, 401, 200])
+        self.assertEqual([self.send('alerts', token), self.send('alerts', 'ann:password'), self.send('alerts', 'ann:another-one')], [401, 401, 200])
         self.assertEqual(self.list_refusals(), {'ann/prometheus': 'it has been deleted', 'ann': 'it has been changed'})
 
     def test_a_stranger_and_a_request_that_never_worked_are_no_problem(self):
         self.start('a')
-        self.assertEqual((self.send('alerts', 'ann:pw'), self.send('alerts', self.tokens['prometheus'])), (200, 200))
-        self.assertEqual([self.send('alerts', secret) for secret in ('ann:guess', 'eva:pw', 'kap_' + 64 * '0')], 3 * [401])
+        self.assertEqual((self.send('alerts', 'ann:password'), self.send('alerts', self.tokens['prometheus'])), (200, 200))
+        self.assertEqual([self.send('alerts', secret) for secret in ('ann:guess', 'eva:password', 'kap_' + 64 * '0')], 3 * [401])
         self.assertEqual(self.send('points', self.tokens['prometheus']), 403)
-        self.assertEqual(self.first.request('GET', f'{API}/users', None, log_in('ann:pw'))[0], 403)
+        self.assertEqual(self.first.request('GET', f'{API}/users', None, log_in('ann:password'))[0], 403)
         self.assertEqual(self.list_refusals(), {})
 
     def test_a_token_that_was_given_away_outlives_its_first_user(self):
@@ -99,7 +99,7 @@ class LockedOut(unittest.TestCase):
         self.assertEqual(self.send('points', self.tokens['prometheus']), 403)
         self.assertRegex(self.run_client('token', 'list', user='robots'), 'robots +prometheus')
 
-        self.first.post('/users', {'name': 'reader', 'password': 'pw', 'permissions': ['read_api']}, headers=log_in('root:pw'))
+        self.first.post('/users', {'name': 'reader', 'password': 'password', 'permissions': ['read_api']}, headers=log_in('root:password'))
         self.assertIn('that reader lacks: post_alerts', self.run_client('token', 'give', 'prometheus', 'reader', '-user', 'robots'))
         self.assertEqual(self.send('alerts', self.tokens['prometheus']), 403)
         self.run_client('user', 'delete', 'reader')
@@ -110,7 +110,7 @@ class LockedOut(unittest.TestCase):
         self.start('a')
         sink = Sink()
         self.addCleanup(sink.close)
-        self.first.post('/alerts/topics/kapacitor/handlers', {'id': 'page', 'kind': 'post', 'options': {'url': sink.url}}, headers=log_in('root:pw'))
+        self.first.post('/alerts/topics/kapacitor/handlers', {'id': 'page', 'kind': 'post', 'options': {'url': sink.url}}, headers=log_in('root:password'))
         self.assertEqual(self.send('alerts', self.tokens['prometheus']), 200)
         self.run_client('user', 'delete', 'ann')
         delivery = wait_for('the page', lambda: self.send('alerts', self.tokens['prometheus']) and sink.all(), 60, every=1)[0]

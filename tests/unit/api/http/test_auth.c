@@ -83,7 +83,8 @@ static int start(void **cmocka_state)
     kap_log_set_level(KAP_LOG_INFO);
     definitions = kap_definitions_memory_new();
     OK(kap_users_new(definitions, 4, &users, &err), &err);
-    OK(kap_users_create(users, &(struct kap_user){ .name = KAP_STR("root"), .admin = true }, KAP_STR("toor"), &err),
+    OK(kap_users_create(users, &(struct kap_user){ .name = KAP_STR("root"), .admin = true }, KAP_STR("toor-toor"),
+                        &err),
        &err);
     OK(kap_users_grant_subscription(users, KAP_STR("abc"), KAP_STR("telegraf"), &err), &err);
     auth = kap_auth_new(users, &(const struct kap_str){ "", 0 }, &kap_clock_system);
@@ -152,16 +153,17 @@ TEST_WITH(every_kind_of_route_stands_behind_the_gate, start, stop)
     };
     for (size_t i = 0; i < KAP_COUNT(calls); i++) {
         struct kap_error err;
-        OK(kap_users_update(users, KAP_STR("root"), &(struct kap_user_change){ .password = KAP_STR("toor") }, &err),
+        OK(kap_users_update(users, KAP_STR("root"), &(struct kap_user_change){ .password = KAP_STR("toor-toor") },
+                            &err),
            &err);
         for (int again = 0; again < 2; again++)
-            CALLS(port, calls[i].method, calls[i].path, basic("root:toor"), calls[i].body, 200, calls[i].want);
+            CALLS(port, calls[i].method, calls[i].path, basic("root:toor-toor"), calls[i].body, 200, calls[i].want);
         CALLS(port, calls[i].method, calls[i].path, basic("root:wrong"), calls[i].body, 401,
               ERROR("authorization failed"));
         CALLS(port, calls[i].method, calls[i].path, NULL, calls[i].body, 401,
               ERROR("unable to parse authentication credentials"));
     }
-    CALLS(port, "GET", "/kapacitor/v1/nothing", basic("root:toor"), NULL, 404, ERROR("Not Found"));
+    CALLS(port, "GET", "/kapacitor/v1/nothing", basic("root:toor-toor"), NULL, 404, ERROR("Not Found"));
     CALLS(port, "OPTIONS", "/kapacitor/v1/tasks", NULL, NULL, 200, "");
 }
 
@@ -187,16 +189,16 @@ TEST_WITH(a_route_is_for_whom_it_names_and_else_for_admins, start, stop)
     static const struct {
         const char *name, *credentials;
         unsigned permissions;
-    } who[] = { { "api", "api:pw", KAP_PERMIT_API },
-                { "config", "config:pw", KAP_PERMIT_CONFIG },
-                { "writer", "writer:pw", KAP_PERMIT_WRITE },
-                { "none", "none:pw", KAP_PERMIT_NONE },
-                { "reader", "reader:pw", KAP_PERMIT_READ } };
+    } who[] = { { "api", "api:password", KAP_PERMIT_API },
+                { "config", "config:password", KAP_PERMIT_CONFIG },
+                { "writer", "writer:password", KAP_PERMIT_WRITE },
+                { "none", "none:password", KAP_PERMIT_NONE },
+                { "reader", "reader:password", KAP_PERMIT_READ } };
     struct kap_error err;
     for (size_t i = 0; i < KAP_COUNT(who); i++)
         OK(kap_users_create(users,
                             &(struct kap_user){ .name = kap_str(who[i].name), .permissions = who[i].permissions },
-                            KAP_STR("pw"), &err),
+                            KAP_STR("password"), &err),
            &err);
     for (size_t i = 0; i < KAP_COUNT(calls); i++) {
         const int want[] = { calls[i].api, calls[i].config, calls[i].writer, calls[i].none, calls[i].reader };
@@ -280,10 +282,10 @@ TEST_WITH(the_access_log_names_the_user_and_no_password, start, stop)
     struct kap_buf said = { 0 };
     const int handle = kap_log_subscribe(keep_user, &said);
     assert_true(handle >= 0);
-    CALLS(port, "GET", "/kapacitor/v1/tasks", basic("root:toor"), NULL, 200, "worker ");
-    CALLS(port, "GET", "/kapacitor/v1/tasks?u=root&p=toor", NULL, NULL, 200, "worker ");
-    CALLS(port, "GET", "/kapacitor/v1/tasks?%70=toor&p=toor&u=root&pp=1&p=toor", "Referer: http://h/?p=toor\r\n", NULL,
-          200, "worker ");
+    CALLS(port, "GET", "/kapacitor/v1/tasks", basic("root:toor-toor"), NULL, 200, "worker ");
+    CALLS(port, "GET", "/kapacitor/v1/tasks?u=root&p=toor-toor", NULL, NULL, 200, "worker ");
+    CALLS(port, "GET", "/kapacitor/v1/tasks?%70=toor-toor&p=toor-toor&u=root&pp=1&p=toor-toor",
+          "Referer: http://h/?p=toor-toor\r\n", NULL, 200, "worker ");
     CALLS(port, "GET", "/ping", NULL, NULL, 200, NULL);
     kap_httpd_stop(h, INT64_C(1000000000)); /* the log of a request is written behind its answer */
     kap_log_unsubscribe(handle);
@@ -293,7 +295,7 @@ TEST_WITH(the_access_log_names_the_user_and_no_password, start, stop)
         said.p,
         "root /kapacitor/v1/tasks?%70=[REDACTED]&p=[REDACTED]&u=root&pp=1&p=[REDACTED] http://h/?p=[REDACTED] "));
     assert_non_null(strstr(said.p, "- /ping "));
-    assert_null(strstr(said.p, "toor"));
+    assert_null(strstr(said.p, "toor-toor"));
     kap_buf_done(&said);
 }
 

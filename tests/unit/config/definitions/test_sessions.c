@@ -15,7 +15,7 @@ static int start(void **cmocka_state)
     definitions = kap_definitions_memory_new();
     arena = kap_arena_new();
     OK(kap_users_new(definitions, 4, &users, &err), &err);
-    OK(kap_users_create(users, &(struct kap_user){ .name = KAP_STR("bob") }, KAP_STR("pw"), &err), &err);
+    OK(kap_users_create(users, &(struct kap_user){ .name = KAP_STR("bob") }, KAP_STR("password"), &err), &err);
     return 0;
 }
 
@@ -65,7 +65,8 @@ TEST_WITH(only_a_valid_renewable_session_is_extended_and_at_most_once_a_day, sta
     assert_true(lasts(token, 13 * day_s - 1));
     assert_false(kap_session_extend(users, kap_str(token), 13 * day_s, 20 * day_s));
     assert_false(lasts(token, 13 * day_s));
-    OK(kap_users_update(users, KAP_STR("bob"), &(struct kap_user_change){ .password = KAP_STR("new") }, &err), &err);
+    OK(kap_users_update(users, KAP_STR("bob"), &(struct kap_user_change){ .password = KAP_STR("new-password") }, &err),
+       &err);
     assert_false(kap_session_extend(users, kap_str(token), 8 * day_s, 15 * day_s));
     kap_session_end(users, kap_str(token));
     assert_false(kap_session_extend(users, kap_str(token), 8 * day_s, 15 * day_s));
@@ -77,7 +78,8 @@ TEST_WITH(another_password_ends_sessions, start, stop)
     const unsigned none = KAP_PERMIT_NONE;
     OK(kap_users_update(users, KAP_STR("bob"), &(struct kap_user_change){ .permissions = &none }, &err), &err);
     assert_true(lasts(token, 150));
-    OK(kap_users_update(users, KAP_STR("bob"), &(struct kap_user_change){ .password = KAP_STR("pw") }, &err), &err);
+    OK(kap_users_update(users, KAP_STR("bob"), &(struct kap_user_change){ .password = KAP_STR("password") }, &err),
+       &err);
     assert_false(lasts(token, 150));
 }
 

@@ -30,7 +30,7 @@ static int start(void **cmocka_state)
     definitions = kap_definitions_memory_new();
     arena = kap_arena_new();
     OK(kap_users_new(definitions, 4, &users, &err), &err);
-    OK(kap_users_create(users, &bob, KAP_STR("pw"), &err), &err);
+    OK(kap_users_create(users, &bob, KAP_STR("password"), &err), &err);
     OK(add_token("ci", 100), &err);
     return 0;
 }
@@ -59,7 +59,7 @@ TEST_WITH(a_token_loses_the_permissions_that_its_user_loses, start, stop)
 {
     const bool admin = false;
     const unsigned permissions = KAP_PERMIT_RESPOND;
-    const struct kap_user_change change = { KAP_STR("new"), &admin, &permissions };
+    const struct kap_user_change change = { KAP_STR("new-password"), &admin, &permissions };
     OK(kap_users_update(users, bob.name, &change, &err), &err);
     assert_true(is_valid(150));
     assert_false(found.user.admin || kap_users_has_admin(users));
@@ -71,7 +71,7 @@ TEST_WITH(a_new_user_does_not_get_the_tokens_of_a_removed_one, start, stop)
     struct kap_token *all;
     OK(kap_definitions_drop(definitions, KAP_DEFINITION_USER, bob.name, &err), &err); /* This leaves the tokens. */
     assert_false(is_valid(150));
-    OK(kap_users_create(users, &bob, KAP_STR("pw"), &err), &err);
+    OK(kap_users_create(users, &bob, KAP_STR("password"), &err), &err);
     assert_false(is_valid(150));
     OK(add_token("ci", 100), &err);
     OK(kap_users_drop(users, bob.name, &err), &err);

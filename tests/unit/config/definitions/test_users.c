@@ -42,18 +42,18 @@ static void reopen(void)
 
 TEST_WITH(a_password_is_checked_once_and_then_remembered, start, stop)
 {
-    create("bob", "secret", false, KAP_PERMIT_API);
-    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("secret")));
-    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("secret")));
-    assert_true(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("secret")));
-    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("Secret")));
-    assert_false(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("Secret")));
+    create("bob", "a-secret", false, KAP_PERMIT_API);
+    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("a-secret")));
+    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("a-secret")));
+    assert_true(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("a-secret")));
+    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("a-Secret")));
+    assert_false(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("a-Secret")));
     assert_false(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("")));
-    assert_false(kap_users_check_password(users, KAP_STR("bob"), kap_strn("secret\0x", 8)));
-    assert_false(kap_users_check_password(users, KAP_STR("nobody"), KAP_STR("secret")));
+    assert_false(kap_users_check_password(users, KAP_STR("bob"), kap_strn("a-secret\0x", 10)));
+    assert_false(kap_users_check_password(users, KAP_STR("nobody"), KAP_STR("a-secret")));
     reopen();
-    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("secret")));
-    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("secret")));
+    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("a-secret")));
+    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("a-secret")));
 }
 
 TEST_WITH(what_is_stored_is_no_password, start, stop)
@@ -74,7 +74,7 @@ TEST_WITH(users_of_before_may_run_programs_with_api_and_new_ones_may_not, start,
     OK(kap_definitions_put(definitions, KAP_DEFINITION_USER, KAP_STR("writer"),
                            KAP_STR("{\"admin\":false,\"permissions\":4,\"hash\":\"$2b$04$x\"}"), &err),
        &err);
-    create("new", "pw", false, KAP_PERMIT_API);
+    create("new", "password", false, KAP_PERMIT_API);
     for (int again = 0; again < 2; again++) {
         reopen();
         OK(kap_users_get(users, KAP_STR("old"), arena, &u, &err), &err);
@@ -83,7 +83,8 @@ TEST_WITH(users_of_before_may_run_programs_with_api_and_new_ones_may_not, start,
         assert_int_equal(u.permissions, KAP_PERMIT_WRITE);
         OK(kap_users_get(users, KAP_STR("new"), arena, &u, &err), &err);
         assert_int_equal(u.permissions, KAP_PERMIT_API);
-        OK(kap_users_update(users, KAP_STR("old"), &(struct kap_user_change){ .password = KAP_STR("x") }, &err), &err);
+        OK(kap_users_update(users, KAP_STR("old"), &(struct kap_user_change){ .password = KAP_STR("password") }, &err),
+           &err);
     }
 }
 
@@ -100,7 +101,8 @@ TEST_WITH(users_of_0_2_0_may_read_files_and_still_run_no_programs, start, stop)
             reopen();
             OK(kap_users_get(users, KAP_STR("old"), arena, &u, &err), &err);
             assert_int_equal(u.permissions, before[i] | (i < 3 ? KAP_PERMIT_FILES : 0));
-            OK(kap_users_update(users, KAP_STR("old"), &(struct kap_user_change){ .password = KAP_STR("x") }, &err),
+            OK(kap_users_update(users, KAP_STR("old"), &(struct kap_user_change){ .password = KAP_STR("password") },
+                                &err),
                &err);
         }
         OK(kap_users_update(users, KAP_STR("old"), &(struct kap_user_change){ .permissions = &before[i] }, &err), &err);
@@ -113,12 +115,13 @@ TEST_WITH(users_of_0_2_0_may_read_files_and_still_run_no_programs, start, stop)
 TEST_WITH(changes_take_effect_at_once, start, stop)
 {
     struct kap_user u;
-    create("bob", "old", false, KAP_PERMIT_WRITE);
-    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("old")));
-    OK(kap_users_update(users, KAP_STR("bob"), &(struct kap_user_change){ .password = KAP_STR("new") }, &err), &err);
-    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("old")));
-    assert_false(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("old")));
-    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("new")));
+    create("bob", "old-password", false, KAP_PERMIT_WRITE);
+    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("old-password")));
+    OK(kap_users_update(users, KAP_STR("bob"), &(struct kap_user_change){ .password = KAP_STR("new-password") }, &err),
+       &err);
+    assert_false(kap_users_is_password_cached(users, KAP_STR("bob"), KAP_STR("old-password")));
+    assert_false(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("old-password")));
+    assert_true(kap_users_check_password(users, KAP_STR("bob"), KAP_STR("new-password")));
     OK(kap_users_get(users, KAP_STR("bob"), arena, &u, &err), &err);
     assert_int_equal(u.permissions, KAP_PERMIT_WRITE);
 
@@ -138,7 +141,7 @@ TEST_WITH(changes_take_effect_at_once, start, stop)
 TEST_WITH(a_name_is_given_once_and_has_no_colon, start, stop)
 {
     const struct kap_user bob = { .name = KAP_STR("bob") };
-    create("bob", "x", false, KAP_PERMIT_NONE);
+    create("bob", "password", false, KAP_PERMIT_NONE);
     FAILS(kap_users_create(users, &bob, KAP_STR("y"), &err), &err, "creating user: user already exists");
     assert_true(kap_user_name_valid(KAP_STR("jörg.m-x_1@example.org")));
     assert_false(kap_user_name_valid(KAP_STR("_sub:abc")));
@@ -150,9 +153,9 @@ TEST_WITH(lists_are_sorted_and_cut, start, stop)
 {
     struct kap_user *list;
     size_t n;
-    create("carl", "x", false, KAP_PERMIT_NONE);
-    create("anna", "x", true, KAP_PERMIT_NONE);
-    create("bob", "x", false, KAP_PERMIT_NONE);
+    create("carl", "password", false, KAP_PERMIT_NONE);
+    create("anna", "password", true, KAP_PERMIT_NONE);
+    create("bob", "password", false, KAP_PERMIT_NONE);
     OK(kap_users_grant_subscription(users, KAP_STR("token"), KAP_STR("db"), &err), &err);
     OK(kap_users_list(users, KAP_STR(""), 1, 1, arena, &list, &n, &err), &err);
     assert_int_equal(n, 1);
