@@ -36,9 +36,8 @@
 struct arguments {
     /* The values of the options in `usage`, and in `file` the positional argument. NULL if not given. */
     const char *config, *hostname, *pidfile, *log_file, *log_level, *disable_handlers, *blacklist_cidrs, *file;
-    /* The flags -strict, -shadow and -keep-access. `takes_file` is set before parsing, if the command accepts a file.
-     */
-    bool strict, shadow, keep_access, takes_file;
+    /* The flags -strict and -shadow. `takes_file` is set before parsing, if the command accepts a file. */
+    bool strict, shadow, takes_file;
 };
 
 static const char usage[] = "kapacitord: processes streams and batches of data, and alerts on them.\n"
@@ -84,9 +83,6 @@ static const char usage[] = "kapacitord: processes streams and batches of data, 
                             "Options of config:\n"
                             "  -strict              Unknown and unused keys are errors.\n"
                             "\n"
-                            "Options of restore:\n"
-                            "  -keep-access         Keep the present users, tokens and keys of links.\n"
-                            "\n"
                             "Options of init:\n"
                             "  -dir FOLDER          The new folder for the files. Default: kapacitor-cluster.\n"
                             "  -admin NAME          The first admin. Default: root.\n"
@@ -117,7 +113,6 @@ static enum kap_status parse_arguments(int argc, char **argv, struct arguments *
         { "blacklist-cidrs", required_argument, NULL, 'b' },
         { "strict", no_argument, NULL, 's' },
         { "shadow", no_argument, NULL, 'w' },
-        { "keep-access", no_argument, NULL, 'k' },
         /* Options of Kapacitor 1.5.7. They are accepted without effect, because many installations have them in
          * KAPACITOR_OPTS. */
         { "cpuprofile", required_argument, NULL, 'i' },
@@ -136,7 +131,6 @@ static enum kap_status parse_arguments(int argc, char **argv, struct arguments *
         case 'b': ret->blacklist_cidrs = optarg; break;
         case 's': ret->strict = true; break;
         case 'w': ret->shadow = true; break;
-        case 'k': ret->keep_access = true; break;
         case 'i': fputs("-cpuprofile and -memprofile have no effect: see /debug/pprof\n", stderr); break;
         default:
             return kap_fail(err, KAP_EINVAL, "flag provided but not defined or without a value: %s", argv[optind - 1]);
@@ -273,10 +267,9 @@ static enum kap_status print_config(int argc, char **argv, struct kap_error *err
 
 /* The command "restore": replaces the definitions by those of a backup. The server must be stopped, and uses them at
  * its next start. The report goes to standard error, because scripts compare the line on standard output. */
-static enum kap_status restore_backup(const struct kap_config *config, const char *file, bool keeps_access,
-                                      struct kap_error *err)
+static enum kap_status restore_backup(const struct kap_config *config, const char *file, struct kap_error *err)
 {
-    struct kap_restore_run run = { .backup = file, .keeps_access = keeps_access };
+    struct kap_restore_run run = { .backup = file };
     const enum kap_status st = kap_daemon_restore(config, &run, err);
     if (st == KAP_OK) {
         fputs(run.report.p, stderr);
@@ -302,13 +295,12 @@ static enum kap_status run_file_command(int argc, char **argv, bool is_restore, 
     struct kap_config *config = NULL;
     KAP_TRY(parse_arguments(argc, argv, &a, err));
     if (is_restore && !a.file)
-        return kap_fail(err, KAP_EINVAL, "which backup? kapacitord restore [-config FILE] [-keep-access] BACKUP");
+        return kap_fail(err, KAP_EINVAL, "which backup? kapacitord restore [-config FILE] BACKUP");
     KAP_AUTO_FREE char *file = a.file ? realpath(a.file, NULL) : NULL;
     if (a.file && !file)
         return kap_fail(err, KAP_EIO, "cannot open %s: %s", a.file, strerror(errno));
     KAP_TRY(load_config(&a, &config, err));
-    const enum kap_status st = is_restore ? restore_backup(config, file, a.keep_access, err)
-                                          : import_store(config, file, err);
+    const enum kap_status st = is_restore ? restore_backup(config, file, err) : import_store(config, file, err);
     kap_config_free(config);
     return st;
 }

@@ -659,7 +659,7 @@ enum kap_status kap_daemon_restore(const struct kap_config *config, struct kap_r
     struct kap_identity identity;
     const char *data_dir;
     KAP_TRY(lock_data_dir(config, &data_dir, &identity, err));
-    const enum kap_status st = kap_backup_restore(data_dir, run, err);
+    const enum kap_status st = kap_backup_restore(data_dir, identity.server_id, run, err);
     kap_identity_close(&identity);
     return st;
 }

@@ -255,6 +255,13 @@ static bool is_own_backup(const char *catalog, const char *server_id, const stru
     return is_own;
 }
 
+bool kap_backup_is_own(const char *backup, const char *data_dir, const char *server_id)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct kap_member_file present = kap_member_file_read(data_dir, arena);
+    return is_own_backup(backup, server_id, &present);
+}
+
 /* Deletes the members and gossip keys of the backup, because members that have changed since would split the
  * cluster. */
 static enum kap_status delete_membership(const char *catalog, bool is_own, const struct kap_member_file *present,

@@ -25,5 +25,7 @@ struct kap_backup_restore_options {
  * Copies the backup's open alerts to alert.db, except those that have changed or ended there since, and restores its
  * audit. Deletes the backup's members and gossip keys, in whose place kap_cluster_recover() puts the present ones. */
 enum kap_status kap_backup_finish_restore(const struct kap_backup_restore_options *r, struct kap_error *err);
+/* Returns whether the backup at this path is of the server with this data directory and ID, or of its cluster. */
+bool kap_backup_is_own(const char *backup, const char *data_dir, const char *server_id);
 
 #endif

@@ -3,12 +3,15 @@
  * its own copy, merge them as they would have without the restore. */
 #include "server/backup/restore_access.h"
 
+#include "base/containers/map.h"
 #include "base/memory/mem.h"
 #include "base/time/clock.h"
 #include "config/definitions/access_changes.h"
 #include "config/definitions/definitions.h"
 #include "config/definitions/sources.h"
+#include "config/definitions/tokens.h"
 #include "protocol/catalog/catalog.h"
+#include "server/backup/backup.h"
 #include "storage/catalog_db.h"
 #include "storage/restore.h"
 
@@ -25,8 +28,8 @@ struct rows {
 /* The context of prepare_backup(). */
 struct preparation {
     struct kap_restore_run *run;
-    /* The path of the catalog with the present access. */
-    const char *present;
+    /* `present` is the path of the catalog with the present access. */
+    const char *data_dir, *server_id, *present;
 };
 
 static void add_row(void *ctx, const struct kap_catalog_row *row)
@@ -54,22 +57,51 @@ static void add_access_row(void *ctx, const struct kap_catalog_row *row)
         add_row(ctx, row);
 }
 
-static void add_other_row(void *ctx, const struct kap_catalog_row *row)
+/* Returns whether one of the rows is a user or a token. */
+static bool has_logins(const struct rows *all)
 {
-    if (!is_access(row))
-        add_row(ctx, row);
+    struct kap_token token;
+    for (size_t i = 0; i < all->n; i++)
+        if (!all->v[i].deleted &&
+            (kap_user_name_valid(all->v[i].id) || kap_token_decode(all->v[i].blob, all->arena, &token)))
+            return true;
+    return false;
 }
 
-static enum kap_status keep_access(const char *present, const char *copy, struct kap_error *err)
+/* Returns whether the two catalogs have an equal password hash or token, so that one descends from the other. That is
+ * the case on new machines after their first restore. `present` maps IDs to rows. */
+static bool shares_secret(const struct kap_map *present, const struct rows *backup)
 {
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct rows merged = { .arena = arena };
-    enum kap_status st = kap_catalog_db_read_kind(present, KAP_CATALOG_USER, add_access_row, &merged, err);
+    for (size_t i = 0; i < backup->n; i++) {
+        const struct kap_catalog_row *old = &backup->v[i], *row = kap_map_get(present, old->id);
+        if (row && !row->deleted && !old->deleted && kap_str_eq(row->blob, old->blob))
+            return true;
+    }
+    return false;
+}
+
+/* Replaces the access in `copy` by the rows in `merged`, to which it adds the rows that stay.
+ *
+ * A new machine may already have its first admin when the backup of the lost one is restored there. Nothing of that
+ * backup can have been revoked in such a folder, and its senders must get in, so its access is added. */
+static enum kap_status keep_access(const struct preparation *p, const char *copy, struct rows *merged,
+                                   struct kap_error *err)
+{
+    struct rows backup = { .arena = merged->arena };
+    struct kap_map *present = kap_map_new();
+    for (size_t i = 0; i < merged->n; i++)
+        (void)kap_map_put(present, merged->v[i].id, &merged->v[i]);
+    enum kap_status st = kap_catalog_db_read_kind(copy, KAP_CATALOG_USER, add_row, &backup, err);
+    const bool is_foreign = !kap_backup_is_own(copy, p->data_dir, p->server_id) && !shares_secret(present, &backup);
+    for (size_t i = 0; i < backup.n; i++)
+        if (!is_access(&backup.v[i]) || (is_foreign && !kap_map_get(present, backup.v[i].id)))
+            add_row(merged, &backup.v[i]);
     if (st == KAP_OK)
-        st = kap_catalog_db_read_kind(copy, KAP_CATALOG_USER, add_other_row, &merged, err);
-    if (st == KAP_OK)
-        st = kap_catalog_db_replace_kind(copy, KAP_CATALOG_USER, merged.v, merged.n, err);
-    kap_free(merged.v);
+        st = kap_catalog_db_replace_kind(copy, KAP_CATALOG_USER, merged->v, merged->n, err);
+    kap_buf_addf(&p->run->report, "The users, tokens and keys of links are kept from %s.%s\n", p->present,
+                 is_foreign ? " The backup is of another cluster, so its own are added." : "");
+    kap_map_free(present);
+    kap_free(backup.v);
     return st == KAP_OK ? KAP_OK : kap_wrap(err, "nothing is restored, because the present access cannot be kept");
 }
 
@@ -143,22 +175,32 @@ static void report_changes(const char *present, const char *copy, struct kap_buf
 
 /* --- The restore --- */
 
+/* Keeps the present access, unless it is damaged or has no logins. */
 static enum kap_status prepare_backup(void *ctx, const char *copy, struct kap_error *err)
 {
     const struct preparation *p = ctx;
-    if (p->run->keeps_access) {
-        KAP_TRY(keep_access(p->present, copy, err));
-        kap_buf_addf(&p->run->report, "The users, tokens and keys of links are kept from %s.\n", p->present);
-    }
-    report_changes(p->present, copy, &p->run->report);
-    return KAP_OK;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct rows present = { .arena = arena };
+    struct kap_error ignored;
+    enum kap_status st = KAP_OK;
+    if (kap_catalog_db_read_kind(p->present, KAP_CATALOG_USER, add_access_row, &present, &ignored) == KAP_OK &&
+        has_logins(&present))
+        st = keep_access(p, copy, &present, err);
+    else
+        kap_buf_adds(&p->run->report,
+                     "The folder has no intact users, so those of the backup return, with its tokens.\n");
+    kap_free(present.v);
+    if (st == KAP_OK)
+        report_changes(p->present, copy, &p->run->report);
+    return st;
 }
 
-enum kap_status kap_backup_restore(const char *data_dir, struct kap_restore_run *run, struct kap_error *err)
+enum kap_status kap_backup_restore(const char *data_dir, const char *server_id, struct kap_restore_run *run,
+                                   struct kap_error *err)
 {
     KAP_AUTO_FREE char *absolute = realpath(data_dir, NULL);
     KAP_AUTO_FREE char *present = kap_restore_find_present(absolute ? absolute : data_dir);
-    struct preparation p = { run, present };
+    struct preparation p = { run, data_dir, server_id, present };
     kap_buf_addf(&run->report, "The data folder is %s.\n", absolute ? absolute : data_dir);
     return kap_restore(data_dir, run->backup, &(struct kap_restore_hook){ prepare_backup, &p }, &run->has_kept_catalog,
                        err);

@@ -1,6 +1,6 @@
-/* The work of `kapacitord restore`. It puts a backup in the place of catalog.db (storage/restore.h), and either reports
- * how that changes the access to the server, or keeps the present access. *Access* means the users, tokens, logins and
- * keys of action links.
+/* The work of `kapacitord restore`. It puts a backup in the place of catalog.db (storage/restore.h), keeps the present
+ * access if the folder has users or tokens, and reports how the access changes. *Access* means the users, tokens,
+ * logins and keys of action links.
  *
  * The main thread calls it while the data directory is locked. */
 #ifndef KAP_SERVER_BACKUP_RESTORE_ACCESS_H
@@ -15,15 +15,14 @@
 struct kap_restore_run {
     /* The path of the backup. */
     const char *backup;
-    bool keeps_access;
     /* The data directory had definitions, which are now in catalog.db.before-restore. */
     bool has_kept_catalog;
     /* Lines for the operator about the folder and the access. The caller frees the buffer. */
     struct kap_buf report;
 };
 
-/* Restores the backup into `data_dir`. With `keeps_access`, it fails and changes nothing if the present catalog is
- * missing or damaged. */
-enum kap_status kap_backup_restore(const char *data_dir, struct kap_restore_run *run, struct kap_error *err);
+/* Restores the backup into `data_dir`. `server_id` is the ID of the server that it belongs to. */
+enum kap_status kap_backup_restore(const char *data_dir, const char *server_id, struct kap_restore_run *run,
+                                   struct kap_error *err);
 
 #endif

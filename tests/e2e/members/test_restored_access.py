@@ -1,4 +1,4 @@
-"""`kapacitord restore` lists whom it lets in and locks out, and -keep-access keeps the present users, tokens and links."""
+"""`kapacitord restore` keeps the present users, tokens and links, and lists whom it lets in if there are none."""
 import base64
 import contextlib
 import pathlib
@@ -18,7 +18,7 @@ RESTORED = 'restored; what was there is kept as catalog.db.before-restore\n'
 
 def list_access(member):
     users = {user['name']: user['permissions'] for user in member.get('/users')['users']}
-    return users, {token['name']: (token['user'], token['expires']) for token in member.get('/tokens')['tokens']}
+    return users, {token['name']: (token['user'], token.get('expires')) for token in member.get('/tokens')['tokens']}
 
 
 def list_tasks(member):
@@ -40,7 +40,7 @@ class RestoredAccess(unittest.TestCase):
         for name in 'root', 'ben':
             a.post('/users', {'name': name, 'password': 'password', 'type': 'admin'})
         a.post('/users', {'name': 'ann', 'password': 'password', 'permissions': ['api']})
-        self.tokens = {name: self.add_token(name, user) for name, user in (('leaked', 'root'), ('given', 'ben'), ('extended', 'root'), ('same', 'root'))}
+        self.tokens = {name: self.add_token(name, user) for name, user in (('leaked', 'root'), ('left', 'ben'), ('extended', 'root'), ('same', 'root'))}
         a.post('/oncall/people', {'id': 'ben', 'contacts': [{'kind': 'post', 'options': {'url': a.url}}]})
         a.post('/tasks', {'id': 'cpu', 'script': 'dbrp "d"."r" stream|from()|log()'})
         self.backup = a.folder / 'backup.db'
@@ -54,7 +54,7 @@ class RestoredAccess(unittest.TestCase):
 
     def change_access(self):
         """Makes each kind of change, and deletes the task."""
-        for command in ('token give given root -user ben', 'user delete ben', 'oncall delete person ben', 'token delete leaked -user root',
+        for command in ('user delete ben', 'oncall delete person ben', 'token delete leaked -user root',
                         'token extend extended -user root -for 365d', 'user change ann -permission read_api', 'task delete cpu'):
             self.first.client('kapacitor', *command.split())
         self.assertEqual(self.first.request('PATCH', f'{API}/users/ann', {'password': 'new-password'})[0], 200)
@@ -62,35 +62,45 @@ class RestoredAccess(unittest.TestCase):
         self.tokens['new'] = self.add_token('new', 'root')
         self.present = list_access(self.first)
 
-    def restore(self, member, *flags, code=0):
-        done = subprocess.run([BUILD / 'cmd/kapacitord', 'restore', '-config', member.config, *flags, self.backup],
+    def restore(self, member):
+        done = subprocess.run([BUILD / 'cmd/kapacitord', 'restore', '-config', member.config, self.backup],
                               capture_output=True, text=True, timeout=60, check=False)
-        self.assertEqual(done.returncode, code, done.stderr)
+        self.assertEqual(done.returncode, 0, done.stderr)
         return done
 
-    def test_a_restore_lists_the_changes_and_can_be_repeated_with_the_flag(self):
+    def test_a_restore_keeps_the_access_also_when_it_is_repeated(self):
         self.start('a')
         self.change_access()
         self.first.kill()  # The changes are then only in the write-ahead log.
         done = self.restore(self.first)
+        folder = (self.first.folder / 'data').resolve()
         self.assertEqual(done.stdout, RESTORED)
-        self.assertEqual(re.sub(r'; until [-\d]+', '', done.stderr).splitlines(), [
-            f'The data folder is {(self.first.folder / "data").resolve()}.',
+        self.assertEqual(done.stderr.splitlines(), [
+            f'The data folder is {folder}.',
+            f'The users, tokens and keys of links are kept from {folder}/catalog.db.',
             'The restore changes who has access. It',
-            'changes the password of the user ann',
-            'changes the token extended of root (api) to the token extended of root (api)',
-            'changes the token given of root (api) to the token given of ben (api)',
-            'changes the user ann (read_api) to the user ann (api)',
-            'lets in the token leaked of root (api)',
-            'lets in the user ben (admin)',
-            'locks out the token new of root (api)',
-            'locks out the user eva (api)',
             'lets in the links that were sent to the person ben'])
-        self.assertNotIn('the user', self.restore(self.first, '-keep-access').stderr)
-        self.assertEqual((list_access(self.first.start()), list_tasks(self.first)), (self.present, ['cpu']))
+        for _ in range(2):
+            self.assertNotIn('the user', self.restore(self.first).stderr)
+            self.assertEqual((list_access(self.first.start()), list_tasks(self.first)), (self.present, ['cpu']))
+            self.first.stop()
+
+    def test_a_new_machine_with_its_first_admin_gets_the_access_of_the_backup_once(self):
+        self.start('a')
         self.first.stop()
-        self.restore(self.first)
+        self.first, = self.enterContext(Cluster(BUILD, ('new',), '[auth]\nbcrypt-cost = 4\n')).start().members
+        self.first.post('/users', {'name': 'root', 'password': 'of the new machine', 'type': 'admin'})
+        self.first.stop()
+        report = self.restore(self.first).stderr
+        self.assertIn('lets in the token leaked of root', report)
+        self.assertNotIn('the user root', report)
         self.assertEqual(list_access(self.first.start()), self.former)
+        self.change_access()
+        self.first.stop()
+        with contextlib.closing(sqlite3.connect(self.first.folder / 'data/catalog.db')) as db, db:
+            db.execute('DELETE FROM entry WHERE deleted')  # The server collects its tombstones after some seconds.
+        self.restore(self.first)
+        self.assertEqual(list_access(self.first.start()), self.present)
 
     def test_a_cluster_keeps_its_access_although_a_member_has_missed_the_changes(self):
         self.start('a', 'b', 'c')
@@ -100,7 +110,7 @@ class RestoredAccess(unittest.TestCase):
         for member in self.cluster.members[:-1]:
             member.stop()
         for member in self.cluster.members:
-            self.assertEqual(self.restore(member, '-keep-access').stdout, RESTORED)
+            self.assertEqual(self.restore(member).stdout, RESTORED)
         for member in self.cluster.start().members:
             wait_equal('the task is back, and the access is as before', lambda: (list_access(member), list_tasks(member)), (self.present, ['cpu']))
         last.stop()
@@ -108,9 +118,9 @@ class RestoredAccess(unittest.TestCase):
         last.start()
         wait_for('it accepts logins', lambda: get_status(last, 'root:password') == 200)
         logins = {**self.tokens, **{login: login for login in ('ben:password', 'ann:password', 'ann:new-password', 'eva:password')}}
-        self.assertEqual({name for name, secret in logins.items() if get_status(last, secret) != 200}, {'leaked', 'ben:password', 'ann:password'})
+        self.assertEqual({name for name, secret in logins.items() if get_status(last, secret) != 200}, {'leaked', 'left', 'ben:password', 'ann:password'})
 
-    def test_ended_links_stay_ended_only_with_the_flag(self):
+    def test_ended_links_stay_ended(self):
         self.start('a')
         a, links = self.first, []
         endpoint = Endpoint(lambda request: links.extend(re.findall(r'/a/[-\w]+', request.body.decode())) or 200)
@@ -124,27 +134,27 @@ class RestoredAccess(unittest.TestCase):
         a.stop()  # This stores the new key.
         a.start().client('kapacitor', 'server', 'backup', self.backup)
         a.client('kapacitor', 'alert', 'end-links')
-        for flags, line, status in (('-keep-access',), "changes nobody's access", 404), ((), 'lets in links in notifications', 200):
-            a.stop()
-            self.assertIn(line, self.restore(a, *flags).stderr)
-            a.start()
-            wait_equal('the status of the link', lambda: a.request('GET', links[0])[0], status)
+        a.stop()
+        self.assertIn("changes nobody's access", self.restore(a).stderr)
+        self.assertEqual(a.start().request('GET', links[0])[0], 404)
+        a.stop()
+        for path in a.folder.glob('data/catalog.db*'):
+            path.unlink()
+        self.assertIn('lets in links in notifications', self.restore(a).stderr)
+        a.start()
+        wait_equal('the status of the link', lambda: a.request('GET', links[0])[0], 200)
 
-    def test_damaged_or_missing_access_cannot_be_kept(self):
+    def test_damaged_or_missing_access_is_replaced_by_that_of_the_backup(self):
         self.start('a')
         self.first.stop()
         catalog = self.first.folder / 'data/catalog.db'
         with contextlib.closing(sqlite3.connect(catalog)) as db, db:
             db.execute("UPDATE entry SET blob = x'00' WHERE id = 'ann'")
-        damaged = catalog.read_bytes()
-        self.assertIn('the present access cannot be kept', self.restore(self.first, '-keep-access', code=1).stderr)
-        self.assertEqual(catalog.read_bytes(), damaged)
-        self.assertIn('The changes of users, tokens and links are unknown', self.restore(self.first).stderr)
+        self.assertRegex(self.restore(self.first).stderr, 'no intact users.*\nThe changes of users, tokens and links are unknown')
         for path in catalog.parent.glob('catalog.db*'):
             path.unlink()
-        self.restore(self.first, '-keep-access', code=1)
-        self.assertFalse(catalog.exists())
         self.assertIn('lets in the user root (admin)', self.restore(self.first).stderr)
+        self.assertEqual(list_access(self.first.start()), self.former)
 
 
 if __name__ == '__main__':
