@@ -504,6 +504,11 @@ static bool run_access_check(struct kap_request *rq, bool may_wait)
     return access != KAP_ACCESS_DEFERRED;
 }
 
+bool kap_httpd_grants_access(struct kap_request *rq)
+{
+    return run_access_check(rq, false) && rq->access == ACCESS_GRANTED;
+}
+
 /* --- Password checks --- */
 
 static struct kap_request *get_request_of_check(struct kap_password_check *g)

@@ -10,6 +10,7 @@ sources += files(
     'request.c',
     'request_body.c',
     'request_log.c',
+    'stream_access.c',
     'unknown_params.c',
     'authentication/auth.c',
     'authentication/cookie.c',

@@ -470,6 +470,9 @@ void kap_reply_stream(struct kap_request *rq, int status, const struct kap_strea
 static ssize_t read_stream(void *ctx, uint64_t pos, char *buf, size_t max)
 {
     struct kap_request *rq = ctx;
+    /* The connection is closed without the last chunk, so that the client does not take the response for complete. */
+    if (rq->has_lost_access)
+        return MHD_CONTENT_READER_END_WITH_ERROR;
     for (;;) {
         /* The lock is not held during read(), because callers of kap_stream_wake() may hold locks that read() takes. */
         kap_lock(&rq->stream_lock);
@@ -557,6 +560,7 @@ enum MHD_Result kap_request_send_response(struct kap_request *rq)
         /* Data of a known size already exists, so larger pieces save calls. */
         const size_t part = rq->stream.size == UINT64_MAX ? 16384 : 131072;
         response = MHD_create_response_from_callback(size, part, read_stream, rq, NULL);
+        kap_stream_watch_access(rq);
     } else {
         const size_t n = rq->out.n;
         char *body = kap_buf_take(&rq->out);

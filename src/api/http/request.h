@@ -134,6 +134,10 @@ struct kap_request {
     int status;
     /* The client of a streamed response has hung up. */
     _Atomic bool is_abandoned;
+    /* The monotonic time of the latest check of a stream's credentials, and whether one has failed (stream_access.c).
+     */
+    int64_t access_checked_ns;
+    bool has_lost_access;
     /* The burst of the connection thread for whose end the response waits, or 0. */
     uint64_t awaited_burst;
     /* The URI or the headers are too large, so the connection has been closed (header_limit.h). */
@@ -151,6 +155,8 @@ const struct kap_origins *kap_httpd_origins(const struct kap_httpd *h);
 /* Returns the pattern of the KAP_FOR_LINKS route that `path` begins with, in which case the rest of the path is a
  * secret. Returns NULL if there is no such route. */
 const char *kap_httpd_find_secret_prefix(const struct kap_httpd *h, struct kap_str path);
+/* Runs the access check without waiting, and returns whether it has granted the request. */
+bool kap_httpd_grants_access(struct kap_request *rq);
 struct kap_bodies *kap_httpd_bodies(struct kap_httpd *h);
 /* Frees the buffer of a body or keeps it for reuse, and schedules the cleanup of kept buffers. */
 void kap_httpd_release_body(struct kap_httpd *h, struct kap_buf *body);
@@ -193,6 +199,10 @@ const char *kap_request_body_error(struct kap_request *rq, int *ret_status);
 enum MHD_Result kap_request_send_response(struct kap_request *rq);
 /* Writes the request's line of the access log. */
 void kap_request_log(const struct kap_request *rq);
+
+/* --- Functions of stream_access.c --- */
+/* Makes a streamed response end when its credentials stop being valid. Call it on the connection's thread. */
+void kap_stream_watch_access(struct kap_request *rq);
 
 /* --- Functions of unknown_params.c --- */
 /* Returns whether `name` is in `names`, a list that is separated by spaces and may be NULL. */
