@@ -3721,7 +3721,7 @@ paths:
     get:
       operationId: listTokens
       tags: [server]
-      summary: List one's own tokens. Admins get those of all users.
+      summary: List one's own tokens, with those that one has created for the site. Admins get all.
       parameters:
       - {name: user, in: query, description: Only those of this user., schema: {type: string}}
       responses:
@@ -3746,12 +3746,15 @@ paths:
           application/json:
             schema:
               type: object
-              required: [name]
+              required: [name, permissions]
               properties:
                 name: {type: string}
                 user: {type: string, description: Admins may name another user.}
-                permissions: {type: array, items: {type: string}, description: By default all of the user.}
-                duration: {type: string, default: 90d}
+                permissions:
+                  type: array
+                  items: {type: string}
+                  description: Permissions of the user, or `admin`. A token with only `write_points` or `post_alerts` belongs to the site.
+                duration: {type: string, description: 'By default 90d, but a token of the site does not expire.'}
       responses:
         '200':
           description: The token with its secret.
@@ -3759,7 +3762,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Token'}
         '409':
-          description: The user has a token of this name, or 100 tokens.
+          description: The user or the site has a token of this name, or too many tokens.
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Error'}
@@ -3770,10 +3773,10 @@ paths:
   /kapacitor/v1/tokens/{name}:
     parameters:
     - {name: name, in: path, required: true, schema: {type: string}}
-    patch:
-      operationId: extendToken
+    post:
+      operationId: rotateToken
       tags: [server]
-      summary: Make a token last longer, even if it has expired, or give it to another user. Its secret stays the same.
+      summary: Give a token a new secret. The old one stays valid for a time.
       parameters:
       - {name: user, in: query, description: Admins may name another user., schema: {type: string}}
       requestBody:
@@ -3783,8 +3786,36 @@ paths:
             schema:
               type: object
               properties:
-                duration: {type: string, description: 'From now; 90d by default. A later expiry stays.'}
-                owner: {type: string, description: 'For admins: the user who gets the token. It is then extended only if there is a duration.'}
+                overlap: {type: string, default: 1d, description: 'How long earlier secrets stay valid; 0 ends them now.'}
+      responses:
+        '200':
+          description: The token with its new secret.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Token'}
+        '409':
+          description: The token has expired, or the site has several of this name.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Error'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    patch:
+      operationId: extendToken
+      tags: [server]
+      summary: Make a token last longer, even if it has expired. Its secret stays the same.
+      parameters:
+      - {name: user, in: query, description: Admins may name another user., schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                duration: {type: string, description: 'From now; by default 90d, or forever for a token of the site. A later expiry stays.'}
       responses:
         '200':
           description: The token.
@@ -3798,7 +3829,7 @@ paths:
     delete:
       operationId: revokeToken
       tags: [server]
-      summary: Revoke a token.
+      summary: Revoke a token with all its secrets.
       parameters:
       - {name: user, in: query, description: Admins may name another user., schema: {type: string}}
       responses:
@@ -6408,17 +6439,19 @@ components:
         tag: {type: string, description: Of dropped-tag.}
     Token:
       type: object
-      required: [name, user, admin, permissions, created, expires, expired]
+      required: [name, user, admin, permissions, created, expired]
       properties:
         name: {type: string}
-        user: {type: string}
+        user: {type: string, description: '`(site)` for a token of the site.'}
+        created-by: {type: string, description: 'The maker of a token of the site, by whom the parameter `user` also finds it.'}
         admin: {type: boolean}
         permissions: {type: array, items: {type: string}}
         created: {type: string, format: date-time}
-        expires: {type: string, format: date-time}
+        replaced: {type: string, format: date-time, description: 'This is an old secret, which was replaced at this time.'}
+        expires: {type: string, format: date-time, description: It is missing if the token does not expire.}
         expired: {type: boolean}
         last-used: {type: string, format: date-time, description: The latest request with it that this member has received since its start.}
-        token: {type: string, description: The secret. Only a new token has it.}
+        token: {type: string, description: The secret. Only a new or rotated token has it.}
     Me:
       type: object
       required: [authentication, signed-in, login, may-change, may-respond, may-read]
@@ -6433,7 +6466,7 @@ components:
         login: {type: string, enum: ['', password, session, token, proxy]}
         rights:
           type: array
-          items: {type: string, enum: [api, respond_api, read_api, post_alerts, config_api, write_points, exec_api, file_api]}
+          items: {type: string, enum: [api, respond_api, read_api, post_alerts, config_api, write_points, exec_api, file_api, backup]}
         server:
           type: object
           required: [id, name, version]
@@ -6619,7 +6652,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, file_api, respond_api, read_api, post_alerts, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, respond_api, read_api, post_alerts, config_api, write_points, backup, all]
     UserChange:
       type: object
       properties:
@@ -6631,7 +6664,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, file_api, respond_api, read_api, post_alerts, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, respond_api, read_api, post_alerts, config_api, write_points, backup, all]
     User:
       type: object
       required: [link, name]
@@ -6645,7 +6678,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, file_api, respond_api, read_api, post_alerts, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, respond_api, read_api, post_alerts, config_api, write_points, backup, all]
     Vars:
       type: object
       required: [cluster_id, server_id, host, product, version, num_tasks, num_enabled_tasks, num_subscriptions, kapacitor,

@@ -78,6 +78,11 @@ enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_cli
     return KAP_OK;
 }
 
+const char *kap_client_get_url(const struct kap_client *c)
+{
+    return c->public_url;
+}
+
 void kap_client_set_token(struct kap_client *c, struct kap_str token)
 {
     if (!token.n || kap_url_split(kap_str(c->base)).login.n || strstr(c->query, "?u=") || strstr(c->query, "&u="))

@@ -19,6 +19,8 @@ struct kap_client;
  * check of the server's TLS certificate. The caller frees the result with kap_client_free(). */
 enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err);
 void kap_client_free(struct kap_client *c); /* Frees a client. Accepts NULL. */
+/* Returns the server's URL without credentials. The client owns it. */
+const char *kap_client_get_url(const struct kap_client *c);
 /* Sends the bearer token with each request, unless the URL has credentials. The token is not sent to other hosts after
  * a redirect. */
 void kap_client_set_token(struct kap_client *c, struct kap_str token);

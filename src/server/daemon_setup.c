@@ -11,6 +11,8 @@
 #include "base/daemon/problems.h"
 #include "base/memory/mem.h"
 #include "cluster/membership/cluster_api.h"
+#include "config/definitions/tokens.h"
+#include "config/section_sso.h"
 #include "server/admin_reset.h"
 #include "server/systemd_notify.h"
 #include "tasks/load_directory/load.h"
@@ -56,6 +58,17 @@ static void report_start(const struct kap_daemon *d)
         kap_systemd_notify("READY=1");
 }
 
+/* Moves senders' tokens of earlier releases to the site. After a failure, the next start or SIGHUP tries again. */
+static void convert_tokens(struct kap_daemon *d)
+{
+    const struct kap_config_sso *sso = kap_config_section(d->config, "sso");
+    struct kap_error err;
+    if (kap_tokens_convert_senders(d->users, kap_clock_wall(&kap_clock_system), sso->enabled ? sso->max_token_ns : 0,
+                                   &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "auth", "the tokens of senders could not be moved to the site",
+                kap_kv_s("err", err.msg));
+}
+
 /* Runs the setup. This is a timer in the background, because writing a definition waits for the control loop. */
 static int64_t run_setup(void *ctx)
 {
@@ -82,6 +95,7 @@ static int64_t run_setup(void *ctx)
     kap_tasks_await_changes(d->tasks);
     if (is_start)
         kap_first_admin_make(d->config, d->users);
+    convert_tokens(d);
     kap_admin_reset_apply(d->data_dir, d->users);
     report_start(d);
     if (load->enabled)

@@ -43,6 +43,8 @@ static const char *users_of(const struct kap_route *r)
         return "`api`, `post_alerts`";
     if (r->flags & KAP_FOR_WRITERS)
         return "`write_points`";
+    if (r->flags & KAP_FOR_BACKUPS)
+        return "`backup`";
     if (r->flags & KAP_FOR_CONFIG)
         return "`config_api`";
     if (r->flags & KAP_FOR_API)

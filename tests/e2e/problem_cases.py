@@ -842,7 +842,7 @@ def require_logins(scene):
     first = scene.first
     scene.start()
     first.post('/users', {'name': 'root', 'password': 'password', 'type': 'admin'})
-    admin = first.post('/tokens', {'name': 'admin', 'user': 'root'})['token']
+    admin = first.post('/tokens', {'name': 'admin', 'user': 'root', 'permissions': ['admin']})['token']
     edit_config(first, '[http]', '[http]\nauth-enabled = true')
     restart(first)
     request = first.request
@@ -854,7 +854,7 @@ def require_logins(scene):
 def use_a_token(scene, duration):
     """A program keeps writing with a token, until an admin extends that."""
     first, request = scene.first, require_logins(scene)
-    token = first.post('/tokens', {'name': 'agents', 'duration': duration})['token']
+    token = first.post('/tokens', {'name': 'agents', 'permissions': ['all'], 'duration': duration})['token']
     first.write = lambda lines, **options: request('POST', '/write?db=machine', lines, {'Authorization': f'Bearer {token}'})
     scene.feed('m v=0')
     yield {'user': 'root', 'token': 'agents'}

@@ -136,7 +136,7 @@ class Accounts(unittest.TestCase):
         token = line.strip()
         self.run_client('', 'silence', 'add', '-topic', 'quiet', '1h', token=line)
         self.run_client('', 'member', 'list', token=token, program='kapacitor-ctl')
-        self.assertIn('a token cannot manage', self.run_client('', 'token', 'add', 'more', token=token, code=3))
+        self.assertIn('a token cannot manage', self.run_client('', 'token', 'add', 'more', '-permission', 'read_api', token=token, code=3))
         self.assertRegex(self.run_client('bob:password@', 'token', 'list', token=token), r'\nbob +ci +20\S+Z +respond_api\n$')
         wait_for('the other member accepts it', lambda: request(self.b.http, 'GET', '/me', None, bearer(token))[0] == 200)
         self.b.stop()
@@ -144,7 +144,7 @@ class Accounts(unittest.TestCase):
         self.assertIn('bob has no token "typo"', self.run_client('bob:password@', 'token', 'revoke', 'typo', 'ci', code=3))
         self.b.start()
         wait_for('the member that missed it refuses it', lambda: request(self.b.http, 'GET', '/me', None, bearer(token))[0] == 401)
-        later = self.administer('POST', '/tokens', {'name': 'ci', 'user': 'bob'}, self.b)['token']
+        later = self.administer('POST', '/tokens', {'name': 'ci', 'user': 'bob', 'permissions': ['api']}, self.b)['token']
         wait_for('its changes have arrived', lambda: request(self.a.http, 'GET', '/me', None, bearer(later))[0] == 200)
         self.assertEqual([request(m.http, 'GET', '/me', None, bearer(token))[0] for m in (self.a, self.b)], [401, 401])
         self.assertEqual(self.browse('pat', 'GET', '/tasks', None, bearer(token))[0], 401)
@@ -157,15 +157,18 @@ class Accounts(unittest.TestCase):
         self.add_user('sam@example.org', 'read_api')
         stored = basic('sam@example.org', 'password')
         for body, status in (({'permissions': ['respond_api']}, 403), ({'user': 'pat'}, 403), ({'permissions': 'none'}, 400), ({'duration': 60}, 400),
-                             ({'duration': '0s'}, 400), ({'duration': '9999d'}, 400), ({'name': 'a/b'}, 400), ({'expires': '1d'}, 400), ({}, 200), ({}, 409)):
-            self.assertEqual(request(self.a.http, 'POST', '/tokens', {'name': 'own'} | body, stored)[0], status, body)
+                             ({'duration': '0s'}, 400), ({'duration': '9999d'}, 400), ({'name': 'a/b'}, 400), ({'expires': '1d'}, 400),
+                             ({'permissions': []}, 400), ({'permissions': ['admin']}, 403), ({'permissions': ['write_points']}, 403), ({}, 200), ({}, 409)):
+            self.assertEqual(request(self.a.http, 'POST', '/tokens', {'name': 'own', 'permissions': ['read_api']} | body, stored)[0], status, body)
         # The proxy's user of the same name is somebody else.
         self.assertEqual(self.browse('sam', 'GET', '/tokens'), (200, {'tokens': []}))
         self.assertEqual([self.browse(user, 'DELETE', '/tokens/own?user=sam@example.org')[0] for user in ('sam', 'ann+ops', 'pat')], [404, 403, 204])
         self.assertEqual(self.browse('sam', 'POST', '/me/password', {'password': 'new-password', 'current-password': 'password'})[0], 400)
-        self.assertIn('max-token-duration', self.browse('sam', 'POST', '/tokens', {'name': 'own', 'duration': '8d'})[1]['error'])
-        token = self.browse('sam', 'POST', '/tokens', {'name': 'own'})[1]['token']
+        self.assertIn('max-token-duration', self.browse('sam', 'POST', '/tokens', {'name': 'own', 'permissions': ['api'], 'duration': '8d'})[1]['error'])
+        token = self.browse('sam', 'POST', '/tokens', {'name': 'own', 'permissions': ['api']})[1]['token']
         self.assertEqual(request(self.a.http, 'GET', '/me', None, bearer(token))[1]['rights'], ['api'])
+        sender = self.browse('sam', 'POST', '/tokens', {'name': 'cron', 'permissions': ['post_alerts']})[1]
+        self.assertEqual((sender['user'], sender['created-by'], sender.get('expires')), ('(site)', 'sam@example.org', None))
 
     def test_users_change_their_own_password(self):
         self.add_user('eve', 'read_api')
@@ -258,7 +261,7 @@ class Accounts(unittest.TestCase):
 
     def test_programs_and_links_pass_the_proxy(self):
         self.add_user('telegraf', 'write_points')
-        token = self.administer('POST', '/tokens', {'name': 'agent', 'user': 'telegraf'})['token']
+        token = self.administer('POST', '/tokens', {'name': 'agent', 'permissions': ['write_points']})['token']
         for path, body, headers in (('/api/v2/write?bucket=other', 'm v=1\n#' + 'x' * (2 << 20), {'Authorization': f'Token {token}'}),
                                     ('/write?db=other', 'm v=1', basic('telegraf', 'password')), ('/write?db=other&u=telegraf&p=password', 'm v=1', {}), ('/ping', None, {})):
             wait_for(f'{path} is accepted', lambda p=path, b=body, h=headers: fetch(self.url + p, b, h)[0] == 204)

@@ -345,7 +345,7 @@ class InACluster(Guarded):
         admin = ('root', 'toor-toor')
         self.create_admin()
         self.ask('POST', '/cluster/members', admin, {'rpc-address': b.rpc_address})
-        token = {'Authorization': 'Bearer ' + self.ask('POST', '/tokens', admin, {'name': 'ci'})[1]['token']}
+        token = {'Authorization': 'Bearer ' + self.ask('POST', '/tokens', admin, {'name': 'ci', 'permissions': ['api']})[1]['token']}
         wait_for('the other member accepts the token', lambda: self.ask('GET', '/tasks', token, member=b)[0] == 200)
         b.stop()
         self.assertEqual(self.ask('DELETE', '/tokens/ci', admin)[0], 204)

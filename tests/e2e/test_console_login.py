@@ -77,13 +77,33 @@ class EndedLogin(unittest.TestCase):
         self.assertEqual(self.browser.eval('document.querySelector("dialog[open] [name=url]").value'), f'{self.member.url}/hook')
 
     def test_a_token_is_extended(self):
-        self.member.request('POST', '/kapacitor/v1/tokens', {'name': 'telegraf', 'duration': '1h'}, ROOT_LOGIN)
+        self.member.request('POST', '/kapacitor/v1/tokens', {'name': 'telegraf', 'permissions': ['write_points'], 'duration': '1h'}, ROOT_LOGIN)
         self.browser.open(self.member.url + '/account')
         self.sign_in()
         self.browser.click('button::-p-text(Extend telegraf)')
         self.browser.sees('For how long')
         self.browser.type('730d\n')
         self.browser.sees('telegraf is valid for 730d', str(self.browser.eval('new Date(Date.now() + 730 * 864e5).getFullYear()')))
+
+    def test_a_token_of_the_site_is_created_and_rotated(self):
+        def write(secret):
+            return self.member.request('POST', '/write?db=d', 'm v=1', {'Authorization': f'Token {secret}'})[0]
+
+        def read_secret():
+            return self.browser.eval('document.querySelector("[role=status] code").innerText')
+        self.browser.open(self.member.url + '/account')
+        self.sign_in()
+        self.browser.click('[name=name]')
+        self.browser.eval('document.querySelector("[name=permission]").value = "write_points"')
+        self.browser.type('telegraf\n')
+        self.browser.sees('telegraf of the site', 'does not expire', '[[outputs.influxdb_v2]]')
+        old = read_secret()
+        self.browser.click('button::-p-text(Rotate telegraf)')
+        self.browser.sees('old secret stay valid')
+        self.browser.type('2h\n')
+        self.browser.sees('The old secret of telegraf')
+        self.assertNotEqual(read_secret(), old)
+        self.assertEqual((write(old), write(read_secret())), (204, 204))
 
     def test_an_error_of_a_proxy_does_not_count_as_live(self):
         self.browser.open(self.member.url)

@@ -496,7 +496,7 @@ class Credentials(Scene):
         self.assertEqual([self.write_with(tokens[name]) for name in ('soon', 'later')], [204, 204])
         self.assertEqual(re.findall(r'the token (\w+) of', self.run_as_admin('status')), ['soon'])
         wait_for('the token is refused', lambda: self.write_with(tokens['agents']) == 401)
-        self.assertRegex(self.run_as_admin('status', code=5), r'Problem: .*token agents of user root .*\[TokenRefused\]')
+        self.assertRegex(self.run_as_admin('status', code=5), r'Problem: .*token agents of the site .*\[TokenRefused\]')
         for login, body, status in (tokens['soon'], {}, 403), ('ben:password', {}, 403), ('root:first-password', {'duration': '-1d'}, 400):
             self.assertEqual(self.get_status_code(login, 'PATCH', '/tokens/soon?user=root', body), status)
         for name in 'agents', 'soon':

@@ -17,7 +17,8 @@ from cluster import ROOT, Cluster, wait_for  # noqa: E402
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 API = '/kapacitor/v1'
 USERS = {'none': ['none'], 'reader': ['read_api'], 'responder': ['respond_api'], 'api': ['api'], 'config': ['config_api'], 'writer': ['write_points'],
-         'all': ['all'], 'files': ['all', 'file_api'], 'exec': ['all', 'exec_api'], 'only-exec': ['exec_api'], 'sender': ['post_alerts']}
+         'all': ['all'], 'files': ['all', 'file_api'], 'exec': ['all', 'exec_api'], 'only-exec': ['exec_api'], 'sender': ['post_alerts'],
+         'backup': ['backup']}
 WAYS = ('password', 'token', 'proxy')
 SECRET = 'known to the proxy only'
 SSO = f'[sso]\n  enabled = true\n  secret = "{SECRET}"\n  groups-header = "X-Groups"\n' + '''  admin-groups = ["root"]
@@ -63,11 +64,11 @@ class Permissions(unittest.TestCase):
         # Tokens and the proxy's users have the name of an admin, which must not give them that admin's permissions.
         cls.logins = {('', 'password'): {}}
         for name in (*USERS, 'root'):
-            limits = {'permissions': USERS[name]} if name in USERS else {}
-            token = cls.server.post('/tokens', {'name': name} | limits, headers=cls.login('root'))['token']
+            token = cls.server.post('/tokens', {'name': name, 'permissions': USERS.get(name, ['admin'])}, headers=cls.login('root'))['token']
             cls.logins |= {(name, 'password'): cls.login(name), (name, 'token'): {'Authorization': f'Bearer {token}'},
                            (name, 'proxy'): {'X-User': 'root', 'X-Groups': f'staff, {name}', 'X-Kapacitor-Proxy-Secret': SECRET}}
-        del cls.logins['sender', 'proxy']  # Senders are programs, so no group of a single sign-on has their permission.
+        # These are programs, so no group of a single sign-on has their permissions.
+        del cls.logins['sender', 'proxy'], cls.logins['backup', 'proxy']
 
     @staticmethod
     def login(user):

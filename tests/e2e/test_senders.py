@@ -141,7 +141,7 @@ class Opsgenie(Site):
             self.assertEqual((status, response['result']), (202, 'Request will be processed'))
         self.assertEqual(self.call(key, 'POST', path + '/acknowledge?identifierType=alias', {'user': 'eva', 'note': 'Looking'})[0], 202)
         alert, = self.list_open_alerts()
-        self.assertEqual((alert['id'], alert['by']['name'], alert['by']['note']), (f'opsgenie:{alias}', 'root', 'Looking'))
+        self.assertEqual((alert['id'], alert['by']['name'], alert['by']['note']), (f'opsgenie:{alias}', 'token db', 'Looking'))
         self.assertEqual(alert['tags'], {'integration': 'db', 'severity': 'critical', 'tags': 'night'})
         for _ in range(2):
             self.assertEqual(self.call(key, 'POST', path + '/close?identifierType=alias', {})[0], 202)

@@ -178,7 +178,7 @@ class ExampleSite(unittest.TestCase):
         quick.write_text((SITE / 'tasks/host_silent.tick').read_text().replace('2m)', '1s, lambda: isPresent("host"))'))
         for command in *commands, f'kapacitor define host_silent -tick {quick}':
             done = run_command(command)
-            warnings = re.sub('The token is shown only now.*\n', '', done.stderr)
+            warnings = re.sub(r'The token is shown only now.*\n(\n\[\[outputs(.+\n)+\n)?', '', done.stderr)
             self.assertEqual((done.returncode, warnings), (0, ''), f'{command}\n{done.stdout}')
 
         expected = {'db1': {'hooks/db', 'ntfy'}, 'web1': {'hooks/web', 'pagerduty'}, 'stray1': {'pagerduty'}}

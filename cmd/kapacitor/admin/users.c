@@ -22,9 +22,8 @@ static struct {
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "type", &options.type, "normal or admin. An admin may do everything." },
     { KAP_FLAG_LIST, "permission", &options.permissions,
-      "api, respond_api, read_api, post_alerts, exec_api, file_api, config_api, write_points, all or none; may be "
-      "given several "
-      "times. Replaces the previous permissions." },
+      "api, respond_api, read_api, post_alerts, exec_api, file_api, config_api, write_points, backup, all or none; "
+      "may be given several times. Replaces the previous permissions." },
     { KAP_FLAG_BOOL, "password", &options.password, "Ask for a new password. Each user may change their own." },
     KAP_JSON_FLAG,
     { 0 },

@@ -115,6 +115,8 @@ enum kap_route_flags {
     KAP_FOR_ACCOUNTS = 1 << 19,
     /* Users who may post alerts and pings. Without KAP_FOR_API, read-only users may not call even a GET route. */
     KAP_FOR_SENDERS = 1 << 24,
+    /* Users with the permission to take backups. */
+    KAP_FOR_BACKUPS = 1 << 28,
 };
 
 /* Supplies a warning for the response to a request that may change something, which is sent as X-Kapacitor-Warning.
@@ -318,7 +320,8 @@ void kap_reply_error(struct kap_request *rq, int status, const char *fmt, ...) _
 void kap_reply_text(struct kap_request *rq, int status, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* A response that is produced in pieces. `size` is its length, or UINT64_MAX if that is unknown and the response is
  * chunked. read() returns the number of bytes that it has stored, -1 at the end, or 0 if nothing is available yet; the
- * producer must then call kap_stream_wake() when there is more. done() is called once, on any thread. */
+ * producer must then call kap_stream_wake() when there is more. done() is called once, on any thread. The stream is cut
+ * off when its credentials stop being valid (api/http/stream_access.c). */
 struct kap_stream {
     void *ctx;
     uint64_t size;

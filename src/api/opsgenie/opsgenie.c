@@ -16,6 +16,7 @@
 #include "base/numbers/uuid.h"
 #include "base/time/duration.h"
 #include "cluster/alerts/alerts_api.h"
+#include "config/definitions/tokens.h"
 
 enum { BODY_BYTES_MAX = 1 << 20, USER_BYTES_MAX = 100 };
 
@@ -224,6 +225,9 @@ static enum kap_status acknowledge_alert(struct call *call, struct kap_str id)
         KAP_TRY(kap_opsgenie_parse_body(kap_request_body(call->rq), &body, &call->err));
     struct kap_row_name row = { kap_sym_str(topic), id };
     struct kap_str by = kap_request_user(call->rq);
+    if (kap_str_is(by, KAP_TOKEN_SITE))
+        by = kap_str(
+            kap_arena_printf(kap_request_arena(call->rq), "token %s", kap_request_get_login(call->rq)->token.p));
     if (by.n == 0)
         by = kap_utf8_cut(kap_str_trim(kap_str(kap_json_get_cstr(body, "user"))), USER_BYTES_MAX);
     const enum kap_status status = kap_alert_acknowledge(

@@ -359,8 +359,10 @@ KIND(MAIL_PASSWORD_EXPOSED, "MailPasswordExposed", "", CLUSTER, WARNING, 0, 0, 0
      "server's name on all members.")
 KIND(TOKEN_EXPIRES, "TokenExpires", "user/token", CLUSTER, WARNING, 0, VARIES, POLLED,
      "The token {subject} [is/was] about to expire",
-     "A token that is in use expires within 14 days. The alert waits until half of the token's lifetime has passed.",
-     "[Extend the token](users.md#tokens) with `kapacitor token extend`, or delete it if it is no longer needed.")
+     "A token that is in use expires within 14 days, or its old secret is still in use after a rotation. The alert "
+     "waits until half of the lifetime or overlap has passed.",
+     "[Extend the token](users.md#tokens) with `kapacitor token extend`, or delete it if it is no longer needed. After "
+     "a rotation, give all programs the new secret.")
 KIND(TOKEN_REFUSED, "TokenRefused", "user/token", CLUSTER, CRITICAL, 0, VARIES, POLLED,
      "The token {subject} [is/was] refused",
      "A program keeps sending a token that has expired, has been deleted or lacks a permission. Its points or alerts do "

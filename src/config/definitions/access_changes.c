@@ -51,10 +51,14 @@ static struct grant find_grant(const struct comparison *c, const struct kap_user
         g.hash = e->hash;
         write_permissions(&(struct kap_user){ .admin = e->admin, .permissions = e->permissions }, &scope);
     } else if (users_copy_token(u, id, c->arena, &token) && token.expires_ns > c->now_ns) {
-        g.holder = kap_arena_printf(c->arena, "the token %s of %s", token.name.p, token.user.name.p);
+        g.holder = kap_arena_printf(c->arena, "the %s %s of %s",
+                                    token.replaced_ns ? "old secret of the token" : "token", token.name.p,
+                                    kap_token_is_of_site(&token) ? "the site" : token.user.name.p);
         write_permissions(&token.user, &scope);
-        kap_buf_adds(&scope, "; until ");
-        kap_time_format(&scope, token.expires_ns, KAP_STR("2006-01-02"));
+        if (token.expires_ns != KAP_TOKEN_NEVER_NS) {
+            kap_buf_adds(&scope, "; until ");
+            kap_time_format(&scope, token.expires_ns, KAP_STR("2006-01-02"));
+        }
     } else if (e->user) {
         g.holder = kap_arena_printf(c->arena, "a login of %s to the console", e->user);
     } else if (e->link_key) {

@@ -24,8 +24,8 @@ struct record {
     char *user, *token;
     /* The ID of the token's entry, or NULL for a password. */
     char *token_id;
-    /* The token was created by a user of single sign-on. */
-    bool is_sso;
+    /* The token belongs to the site or to a user of single sign-on, and so to no stored user. */
+    bool has_no_stored_user;
     enum kap_permissions purpose;
     /* The time of the latest request, and the time between it and the one before. */
     int64_t last_ns, pause_ns;
@@ -81,7 +81,7 @@ static struct record *make_record(const struct kap_users *u, const struct kap_lo
     *r = (struct record){ .user = kap_strndup(token.user.name.p, token.user.name.n),
                           .token = kap_strdup(token.name.p),
                           .token_id = KAP_STEAL(token_id),
-                          .is_sso = token.is_sso,
+                          .has_no_stored_user = token.is_sso || kap_token_is_of_site(&token),
                           .purpose = a->purpose,
                           .last_ns = a->wall_ns };
     return r;
@@ -139,20 +139,23 @@ static const char *explain_user(struct kap_users *u, const struct record *r, str
 }
 
 /* Returns why the record's token is refused, or NULL if it would now be accepted. Updates the user in `sender`, because
- * the token may have been given to another. */
+ * the token may have moved to the site. */
 static const char *explain_token(struct kap_users *u, const struct record *r, int64_t wall_ns, struct kap_arena *arena,
                                  struct kap_locked_out_sender *sender)
 {
     KAP_AUTO_BUF struct kap_buf expiry = { 0 };
     struct kap_token token;
     if (!users_copy_token(u, kap_str(r->token_id), arena, &token))
-        return r->is_sso || users_find(u, sender->user) ? "it has been deleted" : "the user has been deleted";
+        return r->has_no_stored_user || users_find(u, sender->user) ? "it has been deleted"
+                                                                    : "the user has been deleted";
     sender->user = token.user.name;
     if (token.expires_ns <= wall_ns) {
         kap_time_rfc3339nano(&expiry, token.expires_ns);
-        return kap_arena_printf(arena, "it has expired at %s", expiry.p);
+        return kap_arena_printf(arena, "%s at %s",
+                                token.replaced_ns ? "it has a new secret, and the old one has ended" : "it has expired",
+                                expiry.p);
     }
-    if (r->purpose == KAP_PERMIT_NONE)
+    if (r->purpose == KAP_PERMIT_NONE || kap_token_is_of_site(&token))
         return NULL;
     if (token.is_sso)
         return r->is_secret_wrong ? "[sso] does not allow it" : NULL;

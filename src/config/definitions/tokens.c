@@ -5,8 +5,9 @@
 
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
-#include "base/time/duration.h"
 #include "config/definitions/users_impl.h"
+
+#include <assert.h>
 
 char *users_make_token_id(struct kap_str secret)
 {
@@ -15,9 +16,37 @@ char *users_make_token_id(struct kap_str secret)
     return kap_asprintf("_tok:%s", digest);
 }
 
-/* The prefixes of the entries that have a token's later expiry and its new owner. */
+/* The prefixes of the entries that change a token: its later expiry, the user to whom it was given by release 0.7.0,
+ * its conversion to a token of the site, and the end of a replaced secret. */
 #define EXTENSION_PREFIX "_ext:"
 #define OWNER_PREFIX "_own:"
+#define SITE_PREFIX "_sit:"
+#define REPLACED_PREFIX "_end:"
+
+bool kap_token_only_sends(const struct kap_user *rights)
+{
+    return !rights->admin && rights->permissions &&
+           !(rights->permissions & ~(unsigned)(KAP_PERMIT_WRITE | KAP_PERMIT_POST));
+}
+
+bool kap_token_is_of_site(const struct kap_token *t)
+{
+    return kap_str_is(t->user.name, KAP_TOKEN_SITE);
+}
+
+void kap_token_assign_to_site(struct kap_token *t)
+{
+    assert(kap_token_only_sends(&t->user));
+    t->maker = t->user.name;
+    t->user.name = KAP_STR(KAP_TOKEN_SITE);
+}
+
+/* Returns the token's user or maker. It is stored as "user" in both cases, so that members of 0.7.0 accept a token of
+ * the site for as long as its maker exists. */
+static struct kap_str get_person(const struct kap_token *t)
+{
+    return kap_token_is_of_site(t) ? t->maker : t->user.name;
+}
 
 /* Returns the ID of the entry with this prefix that belongs to a token. */
 static struct kap_str make_related_id(const char *prefix, const char *token_id, struct kap_arena *arena)
@@ -27,13 +56,17 @@ static struct kap_str make_related_id(const char *prefix, const char *token_id, 
 
 static struct kap_token read_token(const json_t *json, struct kap_arena *arena)
 {
-    return (struct kap_token){ .name = kap_arena_str(arena, kap_json_get_str(json, "name")),
-                               .user = { .name = kap_arena_str(arena, kap_json_get_str(json, "user")),
-                                         .admin = json_is_true(json_object_get(json, "admin")),
-                                         .permissions = (unsigned)kap_json_get_int(json, "permissions") },
-                               .is_sso = json_is_true(json_object_get(json, "sso")),
-                               .created_ns = kap_json_get_int(json, "created"),
-                               .expires_ns = kap_json_get_int(json, "expires") };
+    struct kap_token t = { .name = kap_arena_str(arena, kap_json_get_str(json, "name")),
+                           .user = { .name = kap_arena_str(arena, kap_json_get_str(json, "user")),
+                                     .admin = json_is_true(json_object_get(json, "admin")),
+                                     .permissions = (unsigned)kap_json_get_int(json, "permissions") },
+                           .is_sso = json_is_true(json_object_get(json, "sso")),
+                           .created_ns = kap_json_get_int(json, "created"),
+                           .expires_ns = kap_json_get_int(json, "expires"),
+                           .maker = KAP_STR("") };
+    if (json_is_true(json_object_get(json, "site")) && kap_token_only_sends(&t.user))
+        kap_token_assign_to_site(&t);
+    return t;
 }
 
 static void encode_token(const struct kap_token *t, struct kap_buf *out)
@@ -44,7 +77,8 @@ static void encode_token(const struct kap_token *t, struct kap_buf *out)
     kap_json_member_cstr(&j, "db", "");
     kap_json_member_object(&j, "token");
     kap_json_member_str(&j, "name", t->name);
-    kap_json_member_str(&j, "user", t->user.name);
+    kap_json_member_str(&j, "user", get_person(t));
+    kap_json_member_bool(&j, "site", kap_token_is_of_site(t));
     kap_json_member_bool(&j, "admin", t->user.admin);
     kap_json_member_u64(&j, "permissions", t->user.permissions);
     kap_json_member_bool(&j, "sso", t->is_sso);
@@ -66,19 +100,35 @@ bool kap_token_decode(struct kap_str json, struct kap_arena *arena, struct kap_t
 
 /* --- Verifying and listing --- */
 
-/* Returns the token of an entry with its current expiry and owner. The caller holds `lock`. */
+/* Returns the entry with this prefix that changes the token with the ID `id`, or NULL. The caller holds `lock`. */
+static const struct entry *find_change(const struct kap_users *u, const char *prefix, const char *id,
+                                       struct kap_arena *arena)
+{
+    return kap_map_get(u->entries, make_related_id(prefix, id, arena));
+}
+
+/* Returns the token of an entry with all its later changes. The caller holds `lock`. */
 static struct kap_token copy_token(const struct kap_users *u, const struct entry *e, struct kap_arena *arena)
 {
-    const struct entry *extension = kap_map_get(u->entries, make_related_id(EXTENSION_PREFIX, e->name, arena));
-    const struct entry *gift = kap_map_get(u->entries, make_related_id(OWNER_PREFIX, e->name, arena));
+    const struct entry *extension = find_change(u, EXTENSION_PREFIX, e->name, arena);
+    const struct entry *replacement = find_change(u, REPLACED_PREFIX, e->name, arena);
     struct kap_token token = read_token(e->token, arena);
     if (extension && extension->until_s > token.expires_ns / KAP_S)
         token.expires_ns = KAP_MIN(extension->until_s, INT64_MAX / KAP_S) * KAP_S;
+    if (replacement) {
+        token.replaced_ns = replacement->replaced_ns;
+        token.expires_ns = KAP_MIN(token.expires_ns, replacement->overlap_end_ns);
+    }
+    token.last_used_ns = e->last_used_ns;
+    if (kap_token_is_of_site(&token))
+        return token;
+    const struct entry *gift = find_change(u, OWNER_PREFIX, e->name, arena);
     if (gift && gift->owner) {
         token.user.name = kap_arena_str(arena, kap_str(gift->owner));
         token.is_sso = false;
     }
-    token.last_used_ns = e->last_used_ns;
+    if (kap_token_only_sends(&token.user) && find_change(u, SITE_PREFIX, e->name, arena))
+        kap_token_assign_to_site(&token);
     return token;
 }
 
@@ -90,9 +140,15 @@ bool users_copy_token(const struct kap_users *u, struct kap_str id, struct kap_a
     return e && e->token;
 }
 
+int64_t kap_token_get_start_ns(const struct kap_token *t)
+{
+    return t->replaced_ns ? t->replaced_ns : t->created_ns;
+}
+
 bool kap_token_is_in_use(const struct kap_token *t, int64_t now_ns)
 {
-    return t->last_used_ns && now_ns - t->last_used_ns < KAP_MAX((t->expires_ns - t->created_ns) / 10, KAP_MINUTE);
+    const int64_t lifetime_ns = t->expires_ns - kap_token_get_start_ns(t);
+    return t->last_used_ns && now_ns - t->last_used_ns < KAP_MAX(lifetime_ns / 10, KAP_MINUTE);
 }
 
 enum kap_status kap_tokens_verify(struct kap_users *u, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
@@ -111,8 +167,10 @@ enum kap_status kap_tokens_verify(struct kap_users *u, struct kap_str secret, in
     if (!is_known)
         return kap_fail(err, KAP_EDENIED, "the token is unknown, or has been revoked");
     if (ret->expires_ns <= now_ns)
-        return kap_fail(err, KAP_EDENIED, "the token \"%s\" has expired", ret->name.p);
-    if (ret->is_sso)
+        return kap_fail(err, KAP_EDENIED, "the token \"%s\" has %s", ret->name.p,
+                        ret->replaced_ns ? "got a new secret" : "expired");
+    ret->is_sso &= !kap_token_is_of_site(ret);
+    if (ret->is_sso || kap_token_is_of_site(ret))
         return KAP_OK;
     if (kap_users_get(u, ret->user.name, arena, &owner, NULL) != KAP_OK)
         return kap_fail(err, KAP_EDENIED, "the user of the token \"%s\" has been removed", ret->name.p);
@@ -124,8 +182,8 @@ enum kap_status kap_tokens_verify(struct kap_users *u, struct kap_str secret, in
 
 static bool matches_filter(const struct kap_token *t, const struct kap_token_filter *f)
 {
-    return (!f->user.n || kap_str_eq(f->user, t->user.name)) && (!f->name.n || kap_str_eq(f->name, t->name)) &&
-           (!f->is_sso || *f->is_sso == t->is_sso);
+    return (!f->user.n || kap_str_eq(f->user, t->user.name) || kap_str_eq(f->user, t->maker)) &&
+           (!f->name.n || kap_str_eq(f->name, t->name)) && (!f->is_sso || *f->is_sso == t->is_sso);
 }
 
 /* The tokens that match a filter, and in a parallel array the IDs of their entries. */
@@ -158,8 +216,10 @@ static struct selection select_tokens(struct kap_users *u, const struct kap_toke
 static int compare_tokens(const void *x, const void *y)
 {
     const struct kap_token *a = x, *b = y;
-    const int order = kap_str_cmp(a->user.name, b->user.name);
-    return order ? order : kap_str_cmp(a->name, b->name);
+    int order = kap_str_cmp(a->user.name, b->user.name);
+    order = order ? order : kap_str_cmp(a->name, b->name);
+    order = order ? order : kap_str_cmp(a->maker, b->maker);
+    return order ? order : (a->replaced_ns > b->replaced_ns) - (a->replaced_ns < b->replaced_ns);
 }
 
 size_t kap_tokens_list(struct kap_users *u, const struct kap_token_filter *filter, struct kap_arena *arena,
@@ -173,140 +233,216 @@ size_t kap_tokens_list(struct kap_users *u, const struct kap_token_filter *filte
 
 /* --- Creating, changing and revoking --- */
 
-/* Deletes the token whose entry has this ID. Its new owner goes last, or the token would return to the first one. */
-static enum kap_status drop_token(struct kap_users *u, struct kap_str id, struct kap_arena *arena,
-                                  struct kap_error *err)
+/* Returns the secrets of a listed token, including the replaced ones. The caller holds `change_lock`. */
+static struct selection select_secrets(struct kap_users *u, const struct kap_token *t, struct kap_arena *arena)
 {
-    const struct kap_str owner_id = make_related_id(OWNER_PREFIX, id.p, arena);
-    KAP_TRY(kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, id, err));
-    kap_lock(&u->lock);
-    const bool was_given = kap_map_get(u->entries, owner_id) != NULL;
-    kap_unlock(&u->lock);
-    return was_given ? kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, owner_id, err) : KAP_OK;
+    struct selection s = select_tokens(u, &(struct kap_token_filter){ t->user.name, t->name, &t->is_sso }, arena);
+    size_t n = 0;
+    for (size_t i = 0; i < s.n; i++) {
+        if (!kap_str_eq(s.tokens[i].user.name, t->user.name) || !kap_str_eq(get_person(&s.tokens[i]), get_person(t)))
+            continue;
+        s.tokens[n] = s.tokens[i];
+        s.ids[n++] = s.ids[i];
+    }
+    s.n = n;
+    return s;
 }
 
-/* Prepares for the new token `t`: deletes its user's expired tokens, and checks that its name is free and the limit not
- * reached. The caller holds `change_lock`. */
+/* Deletes the secret whose entry has this ID. Its changes go last, or it would be valid without them for a moment. */
+static enum kap_status drop_secret(struct kap_users *u, struct kap_str id, struct kap_arena *arena,
+                                   struct kap_error *err)
+{
+    static const char *const prefixes[] = { EXTENSION_PREFIX, OWNER_PREFIX, SITE_PREFIX, REPLACED_PREFIX };
+    KAP_TRY(kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, id, err));
+    for (size_t i = 0; i < KAP_COUNT(prefixes); i++) {
+        kap_lock(&u->lock);
+        const bool exists = find_change(u, prefixes[i], id.p, arena) != NULL;
+        kap_unlock(&u->lock);
+        if (exists)
+            KAP_TRY(kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, make_related_id(prefixes[i], id.p, arena),
+                                         err));
+    }
+    return KAP_OK;
+}
+
+/* Stores the fields of `change` as the entry with this prefix for the secret with the ID `id`. */
+static enum kap_status store_change(struct kap_users *u, const char *prefix, struct kap_str id, struct entry change,
+                                    struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    change.name = kap_arena_strdup(arena, make_related_id(prefix, id.p, arena).p);
+    change.db = kap_arena_strdup(arena, "");
+    return users_store(u, &change, err);
+}
+
+/* Stores the token with a new secret, and appends that to `ret`. */
+static enum kap_status store_secret(struct kap_users *u, const struct kap_token *token, struct kap_buf *ret,
+                                    struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf json = { 0 };
+    char secret[sizeof KAP_TOKEN_PREFIX + USERS_HEX_DIGITS] = KAP_TOKEN_PREFIX;
+    _Static_assert(sizeof secret == KAP_TOKEN_SECRET_BYTES + 1, "a token is recognized by its length");
+    users_make_secret(secret + strlen(KAP_TOKEN_PREFIX));
+    KAP_AUTO_FREE char *id = users_make_token_id(kap_str(secret));
+    encode_token(token, &json);
+    KAP_TRY(kap_definitions_put(u->definitions, KAP_DEFINITION_USER, kap_str(id), kap_buf_str(&json), err));
+    kap_buf_adds(ret, secret);
+    return KAP_OK;
+}
+
+/* Prepares for the new token `t`: checks that its name is free and the limit not reached, and deletes the expired
+ * tokens of its user or maker. An expired token of another maker can still be extended, unless `t` takes its name. The
+ * caller holds `change_lock`. */
 static enum kap_status prepare_new_token(struct kap_users *u, const struct kap_token *t, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    const struct kap_token_filter own = { .user = t->user.name, .is_sso = &t->is_sso };
-    const struct selection s = select_tokens(u, &own, arena);
-    size_t valid = 0;
+    const struct selection s = select_tokens(u, &(struct kap_token_filter){ 0 }, arena);
+    const bool is_of_site = kap_token_is_of_site(t);
+    const int limit = is_of_site ? KAP_TOKENS_OF_SITE : KAP_TOKENS_PER_USER;
+    int nvalid = 0;
     for (size_t i = 0; i < s.n; i++) {
-        if (s.tokens[i].expires_ns <= t->created_ns)
-            KAP_TRY(drop_token(u, s.ids[i], arena, err));
-        else if (kap_str_eq(s.tokens[i].name, t->name))
-            return kap_fail(err, KAP_EEXIST, "%.*s already has a token \"%.*s\"", KAP_STR_ARG(t->user.name),
-                            KAP_STR_ARG(t->name));
-        else
-            valid++;
+        const struct kap_token *other = &s.tokens[i];
+        const bool has_same_person = other->is_sso == t->is_sso && kap_str_eq(get_person(other), get_person(t));
+        const bool has_same_user = is_of_site ? kap_token_is_of_site(other)
+                                              : has_same_person && !kap_token_is_of_site(other);
+        const bool has_name = (has_same_person || has_same_user) && kap_str_eq(other->name, t->name);
+        if (other->expires_ns > t->created_ns && has_name)
+            return kap_fail(err, KAP_EEXIST, "%s already has a token \"%s\"",
+                            kap_token_is_of_site(other) ? "the site" : other->user.name.p, other->name.p);
+        if (other->expires_ns > t->created_ns)
+            nvalid += has_same_user;
+        else if (has_same_person || has_name)
+            KAP_TRY(drop_secret(u, s.ids[i], arena, err));
     }
-    return valid < KAP_TOKENS_PER_USER
-               ? KAP_OK
-               : kap_fail(err, KAP_ELIMIT, "a user can have %d tokens: revoke one", KAP_TOKENS_PER_USER);
+    return nvalid < limit ? KAP_OK
+                          : kap_fail(err, KAP_ELIMIT, "%s can have %d tokens: revoke one",
+                                     is_of_site ? "the site" : "a user", limit);
 }
 
 enum kap_status kap_tokens_create(struct kap_users *u, const struct kap_token *token, struct kap_buf *ret,
                                   struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf json = { 0 };
-    char secret[sizeof KAP_TOKEN_PREFIX + USERS_HEX_DIGITS] = KAP_TOKEN_PREFIX;
-    _Static_assert(sizeof secret == KAP_TOKEN_SECRET_BYTES + 1, "a token is recognized by its length");
     /* A leading '.' is refused because the name is part of the URL that revokes the token, and browsers remove "." and
      * ".." from paths. */
     if (!kap_id_valid(token->name) || token->name.n > KAP_TOKEN_NAME_BYTES || token->name.p[0] == '.')
         return kap_fail(err, KAP_EINVAL,
                         "the name of a token has 1 to %d letters, digits, '-', '_' and '.', and no '.' first",
                         KAP_TOKEN_NAME_BYTES);
-    users_make_secret(secret + strlen(KAP_TOKEN_PREFIX));
-    KAP_AUTO_FREE char *id = users_make_token_id(kap_str(secret));
-    encode_token(token, &json);
     kap_lock(&u->change_lock);
     enum kap_status st = prepare_new_token(u, token, err);
     if (st == KAP_OK)
-        st = kap_definitions_put(u->definitions, KAP_DEFINITION_USER, kap_str(id), kap_buf_str(&json), err);
+        st = store_secret(u, token, ret, err);
     kap_unlock(&u->change_lock);
-    if (st == KAP_OK)
-        kap_buf_adds(ret, secret);
     return st;
 }
 
-/* An extension has no effect without its token, so revoking leaves it. Like other entries with `until_s`, it is deleted
- * after that time (action_links.c). */
+static enum kap_status require_secrets(const struct selection *s, struct kap_error *err)
+{
+    return s->n ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the token has been revoked");
+}
+
+/* Like other entries with `until_s`, an extension is deleted after that time (action_links.c). */
 enum kap_status kap_tokens_extend(struct kap_users *u, const struct kap_token *token, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    const struct kap_token_filter filter = { token->user.name, token->name, &token->is_sso };
     kap_lock(&u->change_lock);
-    const struct selection s = select_tokens(u, &filter, arena);
-    enum kap_status st = s.n ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the token has been revoked");
-    for (size_t i = 0; i < s.n && st == KAP_OK; i++) {
-        struct entry *e = KAP_NEW(struct entry);
-        e->name = kap_strdup(make_related_id(EXTENSION_PREFIX, s.ids[i].p, arena).p);
-        e->db = kap_strdup("");
-        e->until_s = token->expires_ns / KAP_S;
-        st = users_put(u, e, err);
-    }
+    const struct selection s = select_secrets(u, token, arena);
+    enum kap_status st = require_secrets(&s, err);
+    for (size_t i = 0; i < s.n && st == KAP_OK; i++)
+        st = store_change(u, EXTENSION_PREFIX, s.ids[i], (struct entry){ .until_s = token->expires_ns / KAP_S }, err);
     kap_unlock(&u->change_lock);
     return st;
 }
 
-/* Does the work of kap_tokens_give(). The caller holds `change_lock`. */
-static enum kap_status give_token(struct kap_users *u, const struct kap_token *token, struct kap_str owner,
-                                  int64_t now_ns, struct kap_error *err)
+/* Lets the secret `old`, whose entry has this ID, end at `end_ns` at the latest. */
+static enum kap_status end_secret(struct kap_users *u, const struct kap_token *old, struct kap_str id, int64_t now_ns,
+                                  int64_t end_ns, struct kap_error *err)
 {
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    const struct kap_token_filter filter = { token->user.name, token->name, &token->is_sso };
-    struct kap_token given = { .name = token->name, .created_ns = now_ns };
-    if (kap_users_get(u, owner, arena, &given.user, NULL) != KAP_OK)
-        return kap_fail(err, KAP_ENOTFOUND, "there is no user \"%.*s\"", KAP_STR_ARG(owner));
-    if (!token->is_sso && kap_str_eq(token->user.name, owner))
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    if (KAP_MIN(old->expires_ns, end_ns) <= now_ns)
+        return drop_secret(u, id, arena, err);
+    if (old->replaced_ns && old->expires_ns <= end_ns)
         return KAP_OK;
-    const struct selection s = select_tokens(u, &filter, arena);
-    if (s.n == 0)
-        return kap_fail(err, KAP_ENOTFOUND, "the token has been revoked");
-    KAP_TRY(prepare_new_token(u, &given, err));
-    struct entry *e = KAP_NEW(struct entry);
-    e->name = kap_strdup(make_related_id(OWNER_PREFIX, s.ids[0].p, arena).p);
-    e->db = kap_strdup("");
-    e->owner = kap_strdup(given.user.name.p);
-    return users_put(u, e, err);
+    return store_change(u, REPLACED_PREFIX, id, (struct entry){ .replaced_ns = now_ns, .overlap_end_ns = end_ns }, err);
 }
 
-enum kap_status kap_tokens_give(struct kap_users *u, const struct kap_token *token, struct kap_str owner,
-                                int64_t now_ns, struct kap_error *err)
+/* The new secret is stored first, so that a failure never leaves the token without one. */
+enum kap_status kap_tokens_rotate(struct kap_users *u, const struct kap_token *token, int64_t now_ns,
+                                  int64_t overlap_ns, struct kap_buf *ret, struct kap_error *err)
 {
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    assert(!token->replaced_ns && overlap_ns >= 0);
     kap_lock(&u->change_lock);
-    const enum kap_status st = give_token(u, token, owner, now_ns, err);
+    const struct selection s = select_secrets(u, token, arena);
+    enum kap_status st = require_secrets(&s, err);
+    if (st == KAP_OK)
+        st = store_secret(u, token, ret, err);
+    for (size_t i = 0; i < s.n && st == KAP_OK; i++)
+        st = end_secret(u, &s.tokens[i], s.ids[i], now_ns, now_ns + overlap_ns, err);
     kap_unlock(&u->change_lock);
     return st;
 }
 
-/* Deletes the matching tokens. Returns KAP_ENOTFOUND without a message if there are none. The caller holds
- * `change_lock`. */
-static enum kap_status drop_tokens(struct kap_users *u, const struct kap_token_filter *filter, struct kap_error *err)
+enum kap_status kap_tokens_revoke(struct kap_users *u, const struct kap_token *token, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    const struct selection s = select_tokens(u, filter, arena);
-    for (size_t i = 0; i < s.n; i++)
-        KAP_TRY(drop_token(u, s.ids[i], arena, err));
-    return s.n ? KAP_OK : KAP_ENOTFOUND;
-}
-
-enum kap_status kap_tokens_revoke(struct kap_users *u, const struct kap_token_filter *filter, struct kap_error *err)
-{
     kap_lock(&u->change_lock);
-    const enum kap_status st = drop_tokens(u, filter, err);
+    const struct selection s = select_secrets(u, token, arena);
+    enum kap_status st = require_secrets(&s, err);
+    for (size_t i = 0; i < s.n && st == KAP_OK; i++)
+        st = drop_secret(u, s.ids[i], arena, err);
     kap_unlock(&u->change_lock);
-    return st == KAP_ENOTFOUND
-               ? kap_fail(err, st, "%.*s has no token \"%.*s\"", KAP_STR_ARG(filter->user), KAP_STR_ARG(filter->name))
-               : st;
+    return st;
 }
 
 enum kap_status users_revoke_tokens(struct kap_users *u, struct kap_str name, struct kap_error *err)
 {
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const bool is_sso = false;
-    const enum kap_status st = drop_tokens(u, &(struct kap_token_filter){ .user = name, .is_sso = &is_sso }, err);
-    return st == KAP_ENOTFOUND ? KAP_OK : st;
+    const struct selection s = select_tokens(u, &(struct kap_token_filter){ .user = name, .is_sso = &is_sso }, arena);
+    for (size_t i = 0; i < s.n; i++)
+        if (!kap_token_is_of_site(&s.tokens[i]))
+            KAP_TRY(drop_secret(u, s.ids[i], arena, err));
+    return KAP_OK;
+}
+
+/* --- Senders' tokens of earlier releases --- */
+
+/* Returns whether a user's token only sends, and is accepted with all its permissions. Converting any other would undo
+ * a revocation. */
+static bool should_convert(struct kap_users *u, const struct kap_token *t, int64_t now_ns, int64_t sso_lifetime_ns)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_user user;
+    if (kap_token_is_of_site(t) || !kap_token_only_sends(&t->user) || t->expires_ns <= now_ns)
+        return false;
+    if (t->is_sso)
+        return KAP_MAX(now_ns - t->created_ns, 0) < sso_lifetime_ns;
+    return kap_users_get(u, t->user.name, arena, &user, NULL) == KAP_OK &&
+           !(t->user.permissions & ~kap_user_expand_permissions(&user));
+}
+
+/* The expiry is ended by an extension, which members of 0.7.0 obey too. It is stored first, because a converted token
+ * is not looked at again. */
+static enum kap_status convert_token(struct kap_users *u, const struct kap_token *t, struct kap_str id,
+                                     int64_t sso_lifetime_ns, struct kap_error *err)
+{
+    const int64_t default_ns = KAP_MIN(KAP_TOKEN_DEFAULT_LIFETIME_NS, t->is_sso ? sso_lifetime_ns : INT64_MAX);
+    if (t->expires_ns - t->created_ns == default_ns)
+        KAP_TRY(store_change(u, EXTENSION_PREFIX, id, (struct entry){ .until_s = KAP_TOKEN_NEVER_NS / KAP_S }, err));
+    return store_change(u, SITE_PREFIX, id, (struct entry){ 0 }, err);
+}
+
+enum kap_status kap_tokens_convert_senders(struct kap_users *u, int64_t now_ns, int64_t sso_lifetime_ns,
+                                           struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    enum kap_status st = KAP_OK;
+    kap_lock(&u->change_lock);
+    const struct selection s = select_tokens(u, &(struct kap_token_filter){ 0 }, arena);
+    for (size_t i = 0; i < s.n && st == KAP_OK; i++)
+        if (should_convert(u, &s.tokens[i], now_ns, sso_lifetime_ns))
+            st = convert_token(u, &s.tokens[i], s.ids[i], sso_lifetime_ns, err);
+    kap_unlock(&u->change_lock);
+    return st;
 }

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 
 #define SUBSCRIPTION_PREFIX "_sub:" /* Prefix of the IDs of subscription tokens. No valid user name begins with it. */
+#define MIN_PASSWORD_CHARACTERS 8   /* It applies only to new passwords. */
 #define MAX_PASSWORD_BYTES 512      /* The limit of crypt(3). */
 
 static const struct {
@@ -25,7 +26,7 @@ static const struct {
     { "none", KAP_PERMIT_NONE },          { "api", KAP_PERMIT_API },        { "config_api", KAP_PERMIT_CONFIG },
     { "write_points", KAP_PERMIT_WRITE }, { "all", KAP_PERMIT_ALL },        { "read_api", KAP_PERMIT_READ },
     { "exec_api", KAP_PERMIT_EXEC },      { "file_api", KAP_PERMIT_FILES }, { "respond_api", KAP_PERMIT_RESPOND },
-    { "post_alerts", KAP_PERMIT_POST },
+    { "post_alerts", KAP_PERMIT_POST },   { "backup", KAP_PERMIT_BACKUP },
 };
 
 bool kap_permission_parse(struct kap_str name, unsigned *ret)
@@ -50,7 +51,7 @@ size_t kap_permission_names(unsigned bits, const char *ret[KAP_PERMISSIONS])
 
 unsigned kap_user_expand_permissions(const struct kap_user *user)
 {
-    unsigned bits = user->admin ? KAP_PERMIT_ALL | KAP_PERMIT_EXEC : user->permissions;
+    unsigned bits = user->admin ? KAP_PERMIT_ALL | KAP_PERMIT_EXEC | KAP_PERMIT_BACKUP : user->permissions;
     if (bits & KAP_PERMIT_API)
         bits |= KAP_PERMIT_RESPOND | KAP_PERMIT_POST;
     if (bits & KAP_PERMIT_RESPOND)
@@ -142,10 +143,13 @@ static enum kap_status parse_entry(void *ctx, struct kap_str id, struct kap_str 
     e->acknowledged = (uint32_t)json_integer_value(json_object_get(json, "taken"));
     e->silenced = (uint32_t)json_integer_value(json_object_get(json, "silenced"));
     e->until_s = json_integer_value(json_object_get(json, "until"));
+    e->replaced_ns = kap_json_get_int(json, "replaced");
+    e->overlap_end_ns = kap_json_get_int(json, "overlap-end");
     e->is_renewable = json_is_true(json_object_get(json, "renewable"));
     e->admin = json_is_true(json_object_get(json, "admin"));
-    e->permissions = kap_permissions_reduce((unsigned)kap_json_get_int(json, "permissions") &
-                                            (KAP_PERMIT_ALL | KAP_PERMIT_READ | KAP_PERMIT_RESPOND | KAP_PERMIT_POST));
+    e->permissions = kap_permissions_reduce(
+        (unsigned)kap_json_get_int(json, "permissions") &
+        (KAP_PERMIT_ALL | KAP_PERMIT_READ | KAP_PERMIT_RESPOND | KAP_PERMIT_POST | KAP_PERMIT_BACKUP));
     /* In a stored entry without "exec", `api` includes this permission. */
     const json_t *exec = json_object_get(json, "exec");
     if (exec ? json_is_true(exec) : (e->permissions & KAP_PERMIT_API) != 0)
@@ -185,8 +189,9 @@ static void encode_entry(const struct entry *e, struct kap_buf *out)
         kap_json_member_cstr(&j, "user", e->user);
         kap_json_member_cstr(&j, "made-with", e->password_digest);
     }
-    if (e->owner) {
-        kap_json_member_cstr(&j, "owner", e->owner);
+    if (e->replaced_ns) {
+        kap_json_member_i64(&j, "replaced", e->replaced_ns);
+        kap_json_member_i64(&j, "overlap-end", e->overlap_end_ns);
     }
     if (e->is_renewable) {
         kap_json_member_bool(&j, "renewable", true);
@@ -342,12 +347,23 @@ bool kap_users_has_admin(struct kap_users *u)
 
 /* --- Passwords --- */
 
+static enum kap_status check_new_password(struct kap_str password, struct kap_error *err)
+{
+    size_t ncharacters = 0;
+    for (size_t i = 0; i < password.n; i++)
+        ncharacters += ((unsigned char)password.p[i] & 0xc0) != 0x80; /* Continuation bytes of UTF-8 do not count. */
+    if (ncharacters < MIN_PASSWORD_CHARACTERS)
+        return kap_fail(err, KAP_EINVAL, "a password has at least %d characters", MIN_PASSWORD_CHARACTERS);
+    if (password.n > MAX_PASSWORD_BYTES || memchr(password.p, '\0', password.n))
+        return kap_fail(err, KAP_EINVAL, "a password has at most %d bytes, and no byte 0", MAX_PASSWORD_BYTES);
+    return KAP_OK;
+}
+
 /* Sets *ret, which must be NULL before, to an allocated bcrypt hash of the password with a random salt. */
 static enum kap_status hash_password(int cost, struct kap_str password, char **ret, struct kap_error *err)
 {
     char random[16], setting[CRYPT_GENSALT_OUTPUT_SIZE];
-    if (password.n > MAX_PASSWORD_BYTES || memchr(password.p, '\0', password.n))
-        return kap_fail(err, KAP_EINVAL, "a password has at most %d bytes, and no byte 0", MAX_PASSWORD_BYTES);
+    KAP_TRY(check_new_password(password, err));
     kap_random_system(random, sizeof random);
     KAP_AUTO_FREE struct crypt_data *data = kap_calloc(1, sizeof *data);
     KAP_AUTO_FREE char *phrase = kap_strndup(password.p, password.n);
@@ -517,7 +533,10 @@ static enum kap_status update_user(struct kap_users *u, struct kap_str name, con
     char *hash = NULL;
     if (e == NULL)
         return kap_fail(err, KAP_ENOTFOUND, "updating user: no user exists");
-    const enum kap_status st = change->password.n > 0 ? hash_password(u->cost, change->password, &hash, err) : KAP_OK;
+    enum kap_status st = change->password.n > 0 ? hash_password(u->cost, change->password, &hash, err) : KAP_OK;
+    /* A short password of an earlier release is not new when `kapacitor apply` sends it again. */
+    if (st == KAP_EINVAL && password_matches(e->hash, change->password))
+        st = KAP_OK;
     if (st != KAP_OK) {
         users_entry_free(e);
         return st;

@@ -41,8 +41,10 @@ enum kap_permissions {
     KAP_PERMIT_RESPOND = 64,
     /* `post_alerts`: posting alerts and pinging heartbeats. It is part of KAP_PERMIT_API. */
     KAP_PERMIT_POST = 128,
+    /* `backup`: taking backups. No other permission includes it. */
+    KAP_PERMIT_BACKUP = 256,
 };
-enum { KAP_PERMISSIONS = 8 }; /* Number of distinct permissions, without "none" and "all". */
+enum { KAP_PERMISSIONS = 9 }; /* Number of distinct permissions, without "none" and "all". */
 
 struct kap_user {
     struct kap_str name;
@@ -79,7 +81,8 @@ unsigned kap_user_expand_permissions(const struct kap_user *user);
 /* Returns `bits` without `read_api`, `respond_api` and `post_alerts` where another of the permissions includes them. */
 unsigned kap_permissions_reduce(unsigned bits);
 
-/* Hashes the password and stores a new user. Returns KAP_EEXIST if the name is in use. */
+/* Hashes the password and stores a new user. Returns KAP_EEXIST if the name is in use, and KAP_EINVAL if the password
+ * is too short or too long. */
 enum kap_status kap_users_create(struct kap_users *u, const struct kap_user *user, struct kap_str password,
                                  struct kap_error *err);
 
@@ -98,7 +101,7 @@ enum kap_status kap_users_make_password(struct kap_buf *ret_password, char **ret
 /* Stores the admin `name` with a hash from kap_users_make_password(), in place of any user of that name. */
 enum kap_status kap_users_reset_admin(struct kap_users *u, struct kap_str name, const char *hash,
                                       struct kap_error *err);
-/* Deletes a user, and revokes the user's named tokens. A missing user is not an error. */
+/* Deletes a user, and revokes the user's named tokens, but not those of the site. A missing user is not an error. */
 enum kap_status kap_users_drop(struct kap_users *u, struct kap_str name, struct kap_error *err);
 
 /* Returns whether `password` is the one that last passed kap_users_check_password() for this user. This is fast. A

@@ -9,6 +9,8 @@
  *   _tok:DIGEST  a named API token           token, last_used_ns
  *   _ext:DIGEST  the extension of a token    until_s
  *   _own:DIGEST  the new owner of a token    owner
+ *   _sit:DIGEST  a token's move to the site  none
+ *   _end:DIGEST  a token's replaced secret   replaced_ns, overlap_end_ns
  *   _ses:DIGEST  a login session             user, password_digest, until_s, is_renewable
  *   _key:NUMBER  a key for action links      link_key, until_s
  *   _ans:ALERT   use counts of action links  acknowledged, silenced, until_s
@@ -35,8 +37,11 @@ struct entry {
     /* The attributes of a named token (tokens.c). */
     json_t *token;
     int64_t last_used_ns;
-    /* The stored user to whom a token was given. */
+    /* The stored user to whom release 0.7.0 has given a token. */
     char *owner;
+    /* The wall-clock times at which a token's secret was replaced, and at which it ends. The latter is not `until_s`,
+     * because the secret would be valid again once the entry has been deleted. */
+    int64_t replaced_ns, overlap_end_ns;
     /* How often action links have changed the acknowledgement of an alert, and how often they have silenced it. */
     uint32_t acknowledged, silenced;
     /* Unix time at which a session, key, use count or extension expires; 0 for other entries. */
@@ -97,8 +102,8 @@ char *users_make_token_id(struct kap_str secret);
 bool users_copy_token(const struct kap_users *u, struct kap_str id, struct kap_arena *arena, struct kap_token *ret);
 /* Frees `sender_logins` with its records. */
 void users_free_sender_logins(struct kap_users *u);
-/* Revokes all named tokens of a stored user, but not those of a single sign-on user with the same name. The caller
- * holds `change_lock`. */
+/* Revokes all named tokens of a stored user, but neither those of a single sign-on user with the same name nor those
+ * that the user has created for the site. The caller holds `change_lock`. */
 enum kap_status users_revoke_tokens(struct kap_users *u, struct kap_str name, struct kap_error *err);
 
 #endif

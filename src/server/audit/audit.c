@@ -120,7 +120,7 @@ static bool is_internal(enum kap_definition_kind kind, struct kap_str id)
 
 /* --- definitions --- */
 
-/* Records that a user's API token was created or deleted. Does nothing if `json` is another kind of internal entry. */
+/* Records that an API token was created or deleted. Does nothing if `json` is another kind of internal entry. */
 static void record_token(struct kap_audit *a, struct kap_str json, const char *change)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -133,7 +133,10 @@ static void record_token(struct kap_audit *a, struct kap_str json, const char *c
     for (size_t i = 0, n = kap_permission_names(t.user.permissions, names); i < n; i++)
         kap_buf_addf(&details, "%s%s", i ? "," : "", names[i]);
     kap_buf_adds(&details, "\nexpires: ");
-    kap_time_rfc3339nano(&details, t.expires_ns);
+    if (t.expires_ns == KAP_TOKEN_NEVER_NS)
+        kap_buf_adds(&details, "never");
+    else
+        kap_time_rfc3339nano(&details, t.expires_ns);
     kap_buf_addc(&details, '\n');
     write_record(a, "token", kap_str(kap_arena_printf(arena, "%s/%s", t.user.name.p, t.name.p)), change,
                  kap_buf_str(&details));

@@ -356,6 +356,6 @@ static void send_backup(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_backup[] = {
-    { "GET", "/storage/backup", send_backup, KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0, .audit = "" },
+    { "GET", "/storage/backup", send_backup, KAP_FOR_BACKUPS | KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0, .audit = "" },
     { 0 },
 };

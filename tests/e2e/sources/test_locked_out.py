@@ -28,10 +28,10 @@ class LockedOut(unittest.TestCase):
         wait_one_view(self.cluster.members)
         self.first.post('/users', {'name': 'root', 'password': 'password', 'type': 'admin'})
         self.first.request('PUT', f'{API}/alerts/heartbeats/job', {'interval': '1h', 'topic': 'db'})
-        for user in 'ann', 'robots':
-            self.first.post('/users', {'name': user, 'password': 'password', 'permissions': ['api', 'write_points']})
-        self.tokens = {name: self.first.post('/tokens', {'name': name, 'user': 'ann', 'permissions': [permission]})['token']
-                       for name, permission in (('telegraf', 'write_points'), ('prometheus', 'post_alerts'), ('spare', 'post_alerts'))}
+        self.first.post('/users', {'name': 'ann', 'password': 'password', 'permissions': ['all']})
+        # With the permission api, these tokens belong to Ann and not to the site.
+        self.tokens = {name: self.first.post('/tokens', {'name': name, 'user': 'ann', 'permissions': permissions})['token']
+                       for name, permissions in (('telegraf', ['all']), ('prometheus', ['api']), ('spare', ['api']))}
         wait_equal('all have the tokens', lambda: len(self.last.get('/tokens')['tokens']), 3)
         for member in self.cluster.members:
             member.stop()
@@ -43,8 +43,8 @@ class LockedOut(unittest.TestCase):
     def send(self, route, secret):
         return self.last.request('POST', *ROUTES[route], log_in(secret))[0]
 
-    def run_client(self, *args, user='root', code=0):
-        result = self.first.client('kapacitor', '-url', self.first.url.replace('//', f'//{user}:password@'), *args, check=False)
+    def run_client(self, *args, code=0):
+        result = self.first.client('kapacitor', '-url', self.first.url.replace('//', '//root:password@'), *args, check=False)
         self.assertEqual(result[0], code, result[1])
         return result[1]
 
@@ -73,7 +73,7 @@ class LockedOut(unittest.TestCase):
         self.assertEqual([self.send('alerts', token), self.send('alerts', 'ann:password')], [200, 200])
         self.first.request('PATCH', f'{API}/users/ann', {'password': 'another-one'}, log_in('root:password'))
         self.run_client('token', 'delete', 'prometheus', '-user', 'ann')
-        self.run_client('token', 'add', 'prometheus', '-user', 'ann')
+        self.run_client('token', 'add', 'prometheus', '-user', 'ann', '-permission', 'api')
         self.assertEqual([self.send('alerts', token), self.send('alerts', 'ann:password'), self.send('alerts', 'ann:another-one')], [401, 401, 200])
         self.assertEqual(self.list_refusals(), {'ann/prometheus': 'it has been deleted', 'ann': 'it has been changed'})
 
@@ -84,26 +84,6 @@ class LockedOut(unittest.TestCase):
         self.assertEqual(self.send('points', self.tokens['prometheus']), 403)
         self.assertEqual(self.first.request('GET', f'{API}/users', None, log_in('ann:password'))[0], 403)
         self.assertEqual(self.list_refusals(), {})
-
-    def test_a_token_that_was_given_away_outlives_its_first_user(self):
-        self.start('a')
-        self.assertIn('only an admin', self.run_client('token', 'give', 'prometheus', 'robots', user='ann', code=3))
-        self.assertIn('no user "eva"', self.run_client('token', 'give', 'prometheus', 'eva', '-user', 'ann', code=3))
-        self.run_client('token', 'add', 'spare', user='robots')
-        self.assertIn('already has', self.run_client('token', 'give', 'spare', 'robots', '-user', 'ann', code=3))
-        self.assertEqual(self.run_client('token', 'give', 'prometheus', 'robots', '-user', 'ann'), 'The token prometheus belongs to robots.\n')
-        self.assertNotIn('prometheus', self.run_client('user', 'delete', 'ann'))
-        self.first.stop()
-        self.first.start()
-        wait_equal('the status', lambda: self.send('alerts', self.tokens['prometheus']), 200)
-        self.assertEqual(self.send('points', self.tokens['prometheus']), 403)
-        self.assertRegex(self.run_client('token', 'list', user='robots'), 'robots +prometheus')
-
-        self.first.post('/users', {'name': 'reader', 'password': 'password', 'permissions': ['read_api']}, headers=log_in('root:password'))
-        self.assertIn('that reader lacks: post_alerts', self.run_client('token', 'give', 'prometheus', 'reader', '-user', 'robots'))
-        self.assertEqual(self.send('alerts', self.tokens['prometheus']), 403)
-        self.run_client('user', 'delete', 'reader')
-        self.assertEqual(self.send('alerts', self.tokens['prometheus']), 401)
 
     @soak_only
     def test_a_sender_that_keeps_being_refused_pages(self):

@@ -12,7 +12,7 @@ import { TokensSection } from './tokens'
 
 const PASSWORD_FIELDS = [
   ['current', 'Current password', 'current-password'],
-  ['password', 'New password', 'new-password'],
+  ['password', 'New password (at least 8 characters)', 'new-password'],
   ['again', 'New password again', 'new-password']
 ]
 

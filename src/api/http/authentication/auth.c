@@ -300,6 +300,7 @@ static bool may_call(const struct kap_request *rq, const struct caller *c)
     return ((route & (KAP_FOR_ANYBODY | KAP_FOR_USERS)) && has != KAP_PERMIT_NONE) ||
            ((route & KAP_FOR_RESPONDERS) && has & KAP_PERMIT_RESPOND) ||
            ((route & KAP_FOR_SENDERS) && has & KAP_PERMIT_POST) ||
+           ((route & KAP_FOR_BACKUPS) && has & KAP_PERMIT_BACKUP) ||
            ((route & KAP_FOR_WRITERS) && has & KAP_PERMIT_WRITE) ||
            ((route & KAP_FOR_CONFIG) && has & KAP_PERMIT_CONFIG) || ((route & KAP_FOR_API) && has & KAP_PERMIT_API) ||
            ((route & KAP_FOR_API) && has & KAP_PERMIT_READ && only_reads(rq));
@@ -321,6 +322,8 @@ static enum kap_access refuse_route(struct kap_request *rq, const struct caller 
         return refuse(rq, 403, "%s may read only", who);
     if (route & KAP_FOR_SENDERS && !(route & KAP_FOR_API))
         return refuse(rq, 403, "%s needs the permission post_alerts", who);
+    if (route & KAP_FOR_BACKUPS)
+        return refuse(rq, 403, "%s needs the permission backup", who);
     if (c->user.permissions == KAP_PERMIT_POST)
         return refuse(rq, 403, "%s may only post alerts and pings", who);
     return refuse(rq, 403, "%s does not have \"%s\" privilege for API endpoint \"%.*s\"", who,

@@ -40,6 +40,27 @@ struct kap_user_tokens kap_api_collect_tokens(const struct kap_api *api, struct 
     return all;
 }
 
+/* Adds a warning that names the tokens which a deleted user has created for the site, because that person may still
+ * know their secrets. */
+static void reply_site_tokens(struct kap_request *rq, const struct kap_user_tokens *before, int64_t now_ns)
+{
+    KAP_AUTO_BUF struct kap_buf names = { 0 };
+    size_t n = 0;
+    for (size_t i = 0; i < before->n; i++) {
+        const struct kap_token *t = &before->v[i];
+        if (kap_token_is_of_site(t) && !t->replaced_ns && t->expires_ns > now_ns && n++ < NAMED_MAX)
+            kap_buf_addf(&names, "%s%s", names.n ? ", " : "", t->name.p);
+    }
+    if (n > NAMED_MAX)
+        kap_buf_addf(&names, " and %zu more", n - NAMED_MAX);
+    if (n)
+        kap_reply_header(rq, "X-Kapacitor-Warning",
+                         kap_arena_printf(kap_request_arena(rq),
+                                          "%s has created tokens of the site, which stay valid: %s; replace their "
+                                          "secrets with 'kapacitor token rotate NAME'",
+                                          before->user.name.p, names.p));
+}
+
 void kap_reply_broken_tokens(const struct kap_api *api, struct kap_request *rq, const struct kap_user_tokens *before,
                              const struct kap_user *after)
 {
@@ -51,7 +72,7 @@ void kap_reply_broken_tokens(const struct kap_api *api, struct kap_request *rq, 
     size_t nused = 0, nunused = 0;
     for (size_t i = 0; i < before->n; i++) {
         const struct kap_token *t = &before->v[i];
-        if (t->expires_ns <= now_ns || !(kap_user_expand_permissions(&t->user) & lost))
+        if (t->expires_ns <= now_ns || kap_token_is_of_site(t) || !(kap_user_expand_permissions(&t->user) & lost))
             continue;
         if (!kap_token_is_in_use(t, now_ns))
             nunused++;
@@ -66,4 +87,6 @@ void kap_reply_broken_tokens(const struct kap_api *api, struct kap_request *rq, 
         kap_buf_addf(&text, "%stokens that no member has seen lately %s: %zu", nused ? "; " : "", effect, nunused);
     if (text.n)
         kap_reply_header(rq, "X-Kapacitor-Warning", text.p);
+    if (!after)
+        reply_site_tokens(rq, before, now_ns);
 }

@@ -17,7 +17,8 @@ struct kap_user_tokens {
 /* Returns the user with this name and the tokens. There are none if the user does not exist. */
 struct kap_user_tokens kap_api_collect_tokens(const struct kap_api *api, struct kap_request *rq, struct kap_str name);
 /* Adds a warning to the response if tokens lose permissions because the user has become `after`, or has been deleted if
- * that is NULL. It names those in use, and counts the others. */
+ * that is NULL. It names those in use, and counts the others. After a deletion it also names the tokens that the user
+ * has created for the site. */
 void kap_reply_broken_tokens(const struct kap_api *api, struct kap_request *rq, const struct kap_user_tokens *before,
                              const struct kap_user *after);
 

@@ -10,18 +10,25 @@
 /* Refusals cause an alert when they have continued for this long. A single one is usually a person's command. */
 #define ALERT_AFTER_REFUSALS_NS (30 * KAP_S)
 
+/* Returns "the site" or "user NAME". */
+static const char *describe_user(struct kap_str name, struct kap_arena *arena)
+{
+    return kap_str_is(name, KAP_TOKEN_SITE) ? "the site" : kap_arena_printf(arena, "user %s", name.p);
+}
+
 static void report_locked_out(const struct kap_locked_out_sender *s, struct kap_arena *arena)
 {
     const enum kap_problem_kind kind = s->token.n ? KAP_PROBLEM_TOKEN_REFUSED : KAP_PROBLEM_PASSWORD_REFUSED;
     const struct kap_str subject = s->token.n ? kap_str(kap_arena_printf(arena, "%s/%s", s->user.p, s->token.p))
                                               : s->user;
-    kap_problem_raise(kind, subject, "requests with the %s%s of user %s are refused, because %s",
-                      s->token.n ? "token " : "password", s->token.p, s->user.p, s->reason);
+    kap_problem_raise(kind, subject, "requests with the %s%s of %s are refused, because %s",
+                      s->token.n ? "token " : "password", s->token.p, describe_user(s->user, arena), s->reason);
     if (s->refused_for_ns >= ALERT_AFTER_REFUSALS_NS)
         kap_problem_limit_delay(kind, subject, 0);
 }
 
-/* The problem continues after the expiry, because its end would be sent as a recovery. */
+/* The problem continues after the expiry, because its end would be sent as a recovery. That of a replaced secret ends
+ * by itself when the senders have the new one. */
 static void check_expiry(const struct kap_token *t, int64_t now_ns, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf expiry = { 0 };
@@ -30,10 +37,11 @@ static void check_expiry(const struct kap_token *t, int64_t now_ns, struct kap_a
         return;
     const struct kap_str subject = kap_str(kap_arena_printf(arena, "%s/%s", t->user.name.p, t->name.p));
     kap_time_rfc3339nano(&expiry, t->expires_ns);
-    kap_problem_raise(KAP_PROBLEM_TOKEN_EXPIRES, subject, "the token %s of user %s is in use, and %s at %s", t->name.p,
-                      t->user.name.p, left_ns > 0 ? "expires" : "has expired", expiry.p);
+    kap_problem_raise(KAP_PROBLEM_TOKEN_EXPIRES, subject, "the %s %s of %s is in use, and %s at %s",
+                      t->replaced_ns ? "old secret of the token" : "token", t->name.p,
+                      describe_user(t->user.name, arena), left_ns > 0 ? "expires" : "has expired", expiry.p);
     /* A token that was created for a few days must not cause an alert with its first request. */
-    if (left_ns < now_ns - t->created_ns)
+    if (left_ns < now_ns - kap_token_get_start_ns(t))
         kap_problem_limit_delay(KAP_PROBLEM_TOKEN_EXPIRES, subject, 0);
 }
 

@@ -87,6 +87,78 @@ TEST_WITH(expired_tokens_free_their_names_and_places, start, stop)
     OK(add_token("ci", 200), &err);
 }
 
+/* Adds a token for `user` as release 0.7.0 did, which did not assign it to the site. */
+static void add_old_sender(const char *user, int64_t lifetime_ns)
+{
+    const struct kap_token token = {
+        KAP_STR("telegraf"), { kap_str(user), false, KAP_PERMIT_WRITE }, false, 0, lifetime_ns
+    };
+    kap_buf_reset(&secret);
+    OK(kap_tokens_create(users, &token, &secret, &err), &err);
+}
+
+TEST_WITH(an_old_senders_token_moves_to_the_site_and_loses_the_default_expiry, start, stop)
+{
+    add_old_sender("bob", KAP_TOKEN_DEFAULT_LIFETIME_NS);
+    OK(kap_tokens_convert_senders(users, 150, 0, &err), &err);
+    OK(kap_users_drop(users, bob.name, &err), &err);
+    kap_users_free(users);
+    OK(kap_users_new(definitions, 4, &users, &err), &err);
+    assert_true(is_valid(100 * KAP_TOKEN_DEFAULT_LIFETIME_NS) && kap_token_is_of_site(&found));
+    assert_string_equal(found.maker.p, "bob");
+    assert_int_equal(found.user.permissions, KAP_PERMIT_WRITE);
+}
+
+TEST_WITH(an_old_senders_token_keeps_an_expiry_that_was_asked_for, start, stop)
+{
+    add_old_sender("bob", KAP_HOUR);
+    OK(kap_tokens_convert_senders(users, 150, 0, &err), &err);
+    assert_true(is_valid(KAP_HOUR - 1) && kap_token_is_of_site(&found));
+    assert_false(is_valid(KAP_HOUR));
+}
+
+TEST_WITH(an_old_token_that_is_refused_stays_so, start, stop)
+{
+    add_old_sender("bob", KAP_TOKEN_DEFAULT_LIFETIME_NS);
+    OK(kap_tokens_convert_senders(users, KAP_TOKEN_DEFAULT_LIFETIME_NS, 0, &err), &err);
+    assert_false(is_valid(KAP_TOKEN_DEFAULT_LIFETIME_NS));
+    add_old_sender("removed", KAP_TOKEN_DEFAULT_LIFETIME_NS);
+    OK(kap_users_create(users, &(struct kap_user){ .name = KAP_STR("demoted") }, KAP_STR("password"), &err), &err);
+    OK(kap_tokens_convert_senders(users, 150, 0, &err), &err);
+    assert_false(is_valid(150));
+    add_old_sender("demoted", KAP_TOKEN_DEFAULT_LIFETIME_NS);
+    OK(kap_tokens_convert_senders(users, 150, 0, &err), &err);
+    assert_true(is_valid(150));
+    assert_int_equal(found.user.permissions, KAP_PERMIT_NONE);
+}
+
+TEST_WITH(revoking_one_of_two_tokens_of_the_site_with_one_name_leaves_the_other, start, stop)
+{
+    struct kap_token *all;
+    const struct kap_token_filter of_site = { .user = KAP_STR(KAP_TOKEN_SITE) };
+    OK(kap_users_create(users, &(struct kap_user){ KAP_STR("ann"), true }, KAP_STR("password"), &err), &err);
+    add_old_sender("ann", KAP_HOUR);
+    add_old_sender("bob", KAP_HOUR);
+    OK(kap_tokens_convert_senders(users, 150, 0, &err), &err);
+    assert_int_equal(kap_tokens_list(users, &of_site, arena, &all), 2);
+    OK(kap_tokens_revoke(users, &all[0], &err), &err);
+    assert_int_equal(kap_tokens_list(users, &of_site, arena, &all), 1);
+    assert_true(is_valid(150));
+}
+
+TEST_WITH(extending_a_token_does_not_prolong_its_old_secret, start, stop)
+{
+    KAP_AUTO_BUF struct kap_buf next = { 0 };
+    assert_true(is_valid(110));
+    struct kap_token token = found;
+    OK(kap_tokens_rotate(users, &token, 110, 20, &next, &err), &err);
+    token.expires_ns = KAP_HOUR;
+    OK(kap_tokens_extend(users, &token, &err), &err);
+    assert_true(is_valid(129));
+    assert_false(is_valid(130));
+    OK(kap_tokens_verify(users, kap_buf_str(&next), KAP_MINUTE, arena, &found, &err), &err);
+}
+
 /* Records that a job has sent a ping with the token, and was refused. */
 static void refuse_ping(int64_t wall_ns)
 {

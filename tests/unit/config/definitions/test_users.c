@@ -138,6 +138,18 @@ TEST_WITH(changes_take_effect_at_once, start, stop)
     FAILS(kap_users_update(users, KAP_STR("bob"), &promote, &err), &err, "updating user: no user exists");
 }
 
+TEST_WITH(only_new_passwords_have_a_minimum_length, start, stop)
+{
+    const struct kap_user bob = { .name = KAP_STR("bob") };
+    FAILS(kap_users_create(users, &bob, KAP_STR("äöüäöüä"), &err), &err, "a password has at least 8 characters");
+    OK(kap_users_reset_admin(users, bob.name, "$2b$04$abcdefghijklmnopqrstuuugH8XjOPXLdX/a9t3zWaL96n4O4U8.G", &err),
+       &err); /* The password is "short". */
+    OK(kap_users_update(users, bob.name, &(struct kap_user_change){ .password = KAP_STR("short") }, &err), &err);
+    FAILS(kap_users_update(users, bob.name, &(struct kap_user_change){ .password = KAP_STR("other") }, &err), &err,
+          "a password has at least 8 characters");
+    assert_true(kap_users_check_password(users, bob.name, KAP_STR("short")));
+}
+
 TEST_WITH(a_name_is_given_once_and_has_no_colon, start, stop)
 {
     const struct kap_user bob = { .name = KAP_STR("bob") };
