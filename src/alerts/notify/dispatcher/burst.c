@@ -23,7 +23,7 @@ static unsigned count_singles_since(const struct kap_burst *b, int64_t since_ns)
 /* Returns whether an alert that arrived at `oldest_ns` arrived before the end of the latest pause. */
 static bool arrived_in_pause(const struct kap_burst *b, int64_t oldest_ns)
 {
-    return b->pause_ns && oldest_ns <= b->until_ns;
+    return b->pause.length_ns && oldest_ns <= b->pause.until_ns;
 }
 
 int64_t kap_burst_next(const struct kap_burst *b, unsigned limit, size_t waiting, int64_t oldest_ns, int64_t now_ns,
@@ -31,7 +31,7 @@ int64_t kap_burst_next(const struct kap_burst *b, unsigned limit, size_t waiting
 {
     *ret = waiting;
     if (arrived_in_pause(b, oldest_ns))
-        return KAP_MAX(b->until_ns, now_ns);
+        return KAP_MAX(b->pause.until_ns, now_ns);
     if (waiting + count_singles_since(b, now_ns - SINGLES_NS) <= limit)
         *ret = 1;
     return KAP_MAX(oldest_ns + KAP_BURST_GATHER_NS, now_ns);
@@ -46,7 +46,7 @@ bool kap_burst_should_send_alone(struct kap_burst *b, const struct kap_event *ev
     }
     if (ev->level > b->level) {
         b->level = ev->level;
-        b->pause_ns = 0;
+        b->pause.length_ns = 0;
     }
     for (unsigned i = 0; i < b->ntasks; i++)
         if (b->tasks[i] == hash)
@@ -63,9 +63,15 @@ void kap_burst_note_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, 
     if (alerts == 1)
         b->single_ns[b->nsingles++ % KAP_BURST_SINGLES] = now_ns;
     if (alerts > 1 || burst_continues) {
-        b->pause_ns = burst_continues ? KAP_MIN(2 * b->pause_ns, PAUSE_MAX_NS) : PAUSE_NS;
-        b->until_ns = now_ns + b->pause_ns;
+        b->pause.length_ns = burst_continues ? KAP_MIN(2 * b->pause.length_ns, PAUSE_MAX_NS) : PAUSE_NS;
+        b->pause.until_ns = now_ns + b->pause.length_ns;
     }
+}
+
+void kap_burst_note_unsent(struct kap_burst *b, struct kap_burst_pause former, int64_t sent_ns)
+{
+    if (b->pause.until_ns - b->pause.length_ns == sent_ns)
+        b->pause = former;
 }
 
 /* Appends the message of a summary, such as "ping: 200 of 210 hosts in ams. 200 alerts (198 CRITICAL, 2 OK): web-001,

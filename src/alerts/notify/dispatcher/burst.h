@@ -21,13 +21,18 @@ enum {
     KAP_BURST_TASKS = 8,
 };
 
+/* The length and the end of a pause between two messages. */
+struct kap_burst_pause {
+    int64_t length_ns, until_ns;
+};
+
 struct kap_burst {
     /* A ring of the times of the latest single messages. */
     int64_t single_ns[KAP_BURST_SINGLES];
     /* Number of all single messages so far. */
     unsigned nsingles;
-    /* Length and end of the latest pause. Both are 0 before the first one. */
-    int64_t pause_ns, until_ns;
+    /* The latest pause, which is zero before the first one. */
+    struct kap_burst_pause pause;
     /* Hashes of the IDs of the first tasks that had alerts in this burst. */
     uint64_t tasks[KAP_BURST_TASKS];
     unsigned ntasks;
@@ -47,6 +52,9 @@ bool kap_burst_should_send_alone(struct kap_burst *b, const struct kap_event *ev
 /* Records that a message with that many `alerts` is being sent, which may begin a pause. `oldest_ns` is as in
  * kap_burst_next(). */
 void kap_burst_note_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, int64_t now_ns);
+/* Records that the message of `sent_ns` has reached nobody. If it began the present pause, the `former` one applies
+ * again, so that failures do not delay the messages after them. */
+void kap_burst_note_unsent(struct kap_burst *b, struct kap_burst_pause former, int64_t sent_ns);
 
 /* Returns a new event that summarises all `events`. Its message has the title, which may be empty, the number of events
  * at each level, and the first IDs. The caller owns the reference. With `uses_classic_texts`, the details omit the IDs

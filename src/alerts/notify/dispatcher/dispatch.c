@@ -314,6 +314,7 @@ bool dispatch_may_send(void *job)
 void dispatch_abort_job(struct kap_dispatch *d, struct job *j)
 {
     struct send_queue *sq = j->send_queue;
+    kap_burst_note_unsent(&sq->burst, j->former_pause, j->began_ns);
     for (size_t i = 0; i < j->n; i++) {
         struct id_queue *q = j->attempts[i].queue;
         dispatch_end_attempt(q);

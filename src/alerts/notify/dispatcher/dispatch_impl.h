@@ -247,6 +247,8 @@ struct job {
     struct job *next_transfer, *prev_transfer;
     /* When the job was created. */
     int64_t began_ns;
+    /* The pause of its queue's burst before the job, which applies again if the job reaches nobody. */
+    struct kap_burst_pause former_pause;
     struct kap_dispatch *dispatch;
     /* When dispatch_may_send() first allowed the job to send, or 0 if it has not yet. */
     int64_t cleared_ns;

@@ -268,6 +268,8 @@ void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_v
     }
     struct kap_dispatch_outcome *outcomes = kap_alloc(j->n * sizeof *outcomes);
     const uint64_t thread = read_thread(j, verdicts[0]);
+    if (verdicts[0] == KAP_RETRY)
+        kap_burst_note_unsent(&sq->burst, j->former_pause, j->began_ns);
     kap_clock_freeze();
     for (size_t i = 0; i < j->n; i++) {
         if (i + 1 < j->n)

@@ -305,6 +305,7 @@ static const struct plan *choose_plan(const struct send_queue *sq, const struct 
 static void start_planned_job(struct kap_dispatch *d, struct send_queue *sq, const struct plan *p)
 {
     struct job *j = make_job(d, sq, p->track, p->handler, p->max);
+    j->former_pause = sq->burst.pause;
     if (dispatch_is_due(j)) {
         if (p->combines)
             kap_burst_note_sent(&sq->burst, p->max, p->first->first->arrived_ns, j->began_ns);
