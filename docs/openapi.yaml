@@ -2041,7 +2041,7 @@ paths:
                         kind: {type: string}
                         result: {type: string, enum: [sent, retrying, refused, not reached, not sent]}
                         time: {type: string, format: date-time, description: When it was sent or tried last.}
-                        reason: {type: string, description: 'Why it was not sent, or where `publish` or `aggregate` has sent it.'}
+                        reason: {type: string, description: 'Why it was not sent, or where `publish` or `aggregate` has sent it. After a recovery, why it never got the alert.'}
                         named-reason: {type: string, description: 'For people: the reason with the name of the inhibiting alert in place of its ID.'}
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}

@@ -53,6 +53,19 @@ static bool has_got_level(const struct kap_active_alert *o, const struct kap_nfl
     return r && r->queued_ns >= o->timestamps.reached_ns[o->level];
 }
 
+/* Returns whether the row has ended. `o` may be NULL. */
+static bool has_ended(const struct kap_active_alert *o)
+{
+    return o && o->level == KAP_LEVEL_OK && o->worst != KAP_LEVEL_OK;
+}
+
+/* Returns whether the handler or contact was given an event since the row's alert began. */
+static bool has_got_alert(const struct kap_active_alert *o, struct kap_str handler)
+{
+    const struct kap_nflog_entry *r = kap_nflog_find_latest(o, handler);
+    return r && r->queued_ns >= o->timestamps.began_ns;
+}
+
 /* Returns the first reason why the handler is not sent the event, and may append an explanation to `mismatch`. `match`
  * is the text of the handler's expression. */
 static enum kap_unsent_reason find_unsent_reason(const struct query *v, const struct kap_handler *h, const char *match,
@@ -125,6 +138,10 @@ static bool explain_contact(const struct query *v, struct kap_str id, struct kap
         kap_buf_adds(out, "it is waiting in the contact's queue");
         return true;
     }
+    if (r && r->result == KAP_RESULT_SENT && has_ended(v->alert) && has_got_alert(v->alert, id)) {
+        kap_buf_adds(out, "it was sent the alert, but no recovery");
+        return true;
+    }
     struct kap_handler *contact = v->ev->level != KAP_LEVEL_OK ? kap_topics_find_contact(v->ts, id) : NULL;
     const bool is_excluded = contact && kap_contact_explain_exclusion(contact, v->ev, v->wall_ns, out);
     kap_handler_unref(contact);
@@ -154,11 +171,21 @@ static void report_contacts(const struct query *v, struct kap_str schedule, stru
 }
 
 /* Calls `fn` for one handler. A handler that escalates is reported as the contacts of its schedule, unless it does not
- * apply and has notified nobody. */
-static void report_handler(const struct query *v, const struct kap_handler *h, const char *match,
+ * apply and has notified nobody. After a recovery, a handler that has not got the alert is explained as of the time at
+ * which that was worst. */
+static void report_handler(const struct query *present, const struct kap_handler *h, const char *match,
                            void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
 {
     KAP_AUTO_BUF struct kap_buf mismatch = { 0 };
+    struct kap_event worst = kap_event_borrow(present->ev);
+    struct query query = *present;
+    const struct query *v = &query;
+    if (has_ended(v->alert) && !has_got_alert(v->alert, h->id)) {
+        worst.level = v->alert->worst;
+        worst.previous = worst.level_before = KAP_LEVEL_OK;
+        query.ev = &worst;
+        query.wall_ns = v->alert->timestamps.reached_ns[worst.level];
+    }
     const enum kap_unsent_reason reason = find_unsent_reason(v, h, match, &mismatch);
     const struct kap_topic_receiver handler = { h->id, h->type->kind, kap_buf_str(&mismatch).p, reason };
     if (h->type->escalates && v->ts->schedules.contacts && (reason == KAP_UNSENT_NO_REASON || has_contacts(v->alert)))

@@ -112,6 +112,16 @@ void kap_alert_explain_receiver(struct kap_json *j, struct kap_str topic, const 
     kap_json_object_end(j);
 }
 
+/* Appends why the escalation of an ended alert has not reached a contact. */
+static void explain_missed_turn(const struct kap_listed_alert *alert, struct kap_buf *out)
+{
+    if (alert->by_ns)
+        kap_buf_addf(out, "%.*s acknowledged the alert before this contact's turn",
+                     KAP_STR_ARG(alert->by.n ? alert->by : KAP_STR("somebody")));
+    else
+        kap_buf_adds(out, "the alert ended before this contact's turn");
+}
+
 static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
 {
     static const char *const results[] = {
@@ -119,12 +129,17 @@ static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
     };
     struct response *a = ctx;
     const struct kap_listed_result *result = find_result(a, r->id);
-    KAP_AUTO_BUF struct kap_buf time = { 0 }, lower_level = { 0 };
+    KAP_AUTO_BUF struct kap_buf time = { 0 }, reason = { 0 };
     struct kap_topic_receiver receiver = *r;
     if (r->reason == KAP_UNSENT_NO_REASON && a->topic_level < a->alert->level) {
-        kap_buf_addf(&lower_level, "in this topic the alert is only %s", kap_level_name(a->topic_level));
+        kap_buf_addf(&reason, "in this topic the alert is only %s", kap_level_name(a->topic_level));
         receiver.reason = KAP_UNSENT_MATCH;
-        receiver.mismatch = lower_level.p;
+        receiver.mismatch = reason.p;
+    }
+    if (r->reason == KAP_UNSENT_TURN && a->alert->level == KAP_LEVEL_OK && (a->alert->by_ns || !a->silences->n)) {
+        explain_missed_turn(a->alert, &reason);
+        receiver.reason = KAP_UNSENT_MATCH;
+        receiver.mismatch = reason.p;
     }
     if (result)
         kap_time_rfc3339nano(&time, result->time_ns);

@@ -40,7 +40,7 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
                 <b class="item-name">{getReceiverName(receiver)}</b> <span class="muted">{getProductName(receiver.kind)}</span>
               </span>
               <span class={`badge is-${receiver.result === 'sent' ? 'OK' : 'CRITICAL'}`}>
-                {RESULT_LABELS[receiver.result] ?? receiver.result} {formatTime(receiver.time, { withSeconds: true })}
+                {getResultLabel(receiver.result, value.level)} {formatTime(receiver.time, { withSeconds: true })}
               </span>
             </li>
           ))}
@@ -61,3 +61,9 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
 }
 
 const RESULT_LABELS: Record<string, string> = { sent: 'Sent', retrying: 'Retrying since', refused: 'Refused', 'not reached': 'Not reached' }
+
+/* The results are about the present level, so those of an ended alert are about its recovery. */
+function getResultLabel(result: string, level?: string) {
+  const label = RESULT_LABELS[result] ?? result
+  return level === 'OK' ? `Recovery ${label.toLowerCase()}` : label
+}
