@@ -234,6 +234,28 @@ const char *kap_destination_kind(const struct kap_sym *options, struct kap_arena
     return kind;
 }
 
+/* Returns the option `api-key` of a definition, in any spelling, or an empty string. */
+static const char *find_api_key(json_t *definition)
+{
+    const char *name;
+    json_t *value;
+    json_object_foreach(json_object_get(definition, "options"), name, value)
+    {
+        if (strcasecmp(name, "api-key") == 0 && json_is_string(value))
+            return json_string_value(value);
+    }
+    return "";
+}
+
+bool kap_destinations_have_same_api_key(const struct kap_sym *a, const struct kap_sym *b)
+{
+    if (a == b || !a || !b)
+        return a == b;
+    json_auto_t *first = parse_definition(a);
+    json_auto_t *second = parse_definition(b);
+    return strcmp(find_api_key(first), find_api_key(second)) == 0;
+}
+
 enum kap_status kap_destination_open(const struct kap_sym *options, const struct kap_handler_type *type,
                                      struct kap_str id, const struct kap_handler_env *env, struct kap_handler **ret,
                                      struct kap_error *err)

@@ -28,6 +28,9 @@ uint64_t kap_destination_hash_account(const struct kap_handler *h);
 bool kap_destination_has_groups(const struct kap_sym *options);
 /* Returns the kind of handler, such as "pagerduty2", in the arena. Returns "" if the JSON is damaged. */
 const char *kap_destination_kind(const struct kap_sym *options, struct kap_arena *arena);
+/* Returns whether two definitions have the same option `api-key`, or none. It is no part of the address, because
+ * its replacement must not move open alerts. But each key may belong to another team. */
+bool kap_destinations_have_same_api_key(const struct kap_sym *a, const struct kap_sym *b);
 /* Creates a handler that sends to a pinned destination. The caller owns the reference. */
 enum kap_status kap_destination_open(const struct kap_sym *options, const struct kap_handler_type *type,
                                      struct kap_str id, const struct kap_handler_env *env, struct kap_handler **ret,

@@ -47,6 +47,7 @@ sources += files(
     'table/due_notifications.c',
     'table/due_reconcile.c',
     'table/due_recoveries.c',
+    'table/incident_keys.c',
     'table/merge.c',
     'table/nflog_entry.c',
     'table/nflog_lookup.c',

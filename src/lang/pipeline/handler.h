@@ -139,6 +139,10 @@ struct kap_handler_env {
     /* A handler that keeps a connection open must verify that it still works. This is set while members are
      * unreachable, when the decision to send depends on how long the endpoint has been reachable. */
     bool must_verify_connection;
+    /* build() is called for a recovery that must close the incident, whatever the options say about recoveries. */
+    bool must_close_incident;
+    /* With `has_account_wide_keys`, the number that build() appends to the incident's key. It is 0 for none. */
+    uint32_t key_suffix;
 };
 
 /* These three use the optional members of `env` above, and allow for their being NULL. */
@@ -255,6 +259,11 @@ struct kap_handler_type {
     enum kap_deliver deliver;
     /* The service keeps a separate alert for each task and level of an event ID. */
     bool alert_per_level;
+    /* The service merges requests with equal keys in the whole account, even if they name other responders
+     * (alerts/state/table/incident_keys.h). */
+    bool has_account_wide_keys;
+    /* Returns whether a recovery leaves the incident open with these settings. May be NULL. */
+    bool (*leaves_incident_open)(const void *options, const void *config);
     /* Returns whether a handler with these options passes whole events on to the top of a site of cells. It then also
      * gets the recoveries that notify nobody. May be NULL. */
     bool (*forwards)(const void *options);

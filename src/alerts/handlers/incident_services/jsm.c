@@ -5,16 +5,17 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/incident_services/opsgenie2.h"
 
-/* Sets the defaults of the [jsm] section: Atlassian's URL, and that a recovery closes the alert. */
+/* Sets the defaults of the [jsm] section: those of [opsgenie2], with Atlassian's URL. */
 static void init_config(void *config)
 {
-    kap_opsgenie_config_init(config, KAP_STR("https://api.atlassian.com/jsm/ops/integration/v2/alerts"),
-                             KAP_STR("close"));
+    kap_opsgenie_config_init(config, KAP_STR("https://api.atlassian.com/jsm/ops/integration/v2/alerts"));
 }
 
 const struct kap_handler_type kap_handler_jsm = {
     .kind = "jsm",
     .deliver = KAP_DELIVER_INCIDENT,
+    .has_account_wide_keys = true,
+    .leaves_incident_open = kap_opsgenie_leaves_alert_open,
     .method = "jsm",
     .doc = "Creates alerts in Jira Service Management, the successor of OpsGenie, and closes them on recovery.",
     .signature = "()",

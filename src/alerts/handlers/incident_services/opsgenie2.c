@@ -1,6 +1,6 @@
 /* The `opsgenie2` handler, which creates alerts through version 2 of the OpsGenie API, and closes them or adds a note
  * on recovery. The `jsm` handler shares this code through opsgenie2.h. OpsGenie identifies an alert by its "alias",
- * which here is the event ID in base64.
+ * which here is the event ID in base64, with a suffix for further responders (alerts/state/table/incident_keys.h).
  *
  * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
  * each event the dispatcher calls kap_opsgenie_build(), which does no I/O. The dispatcher then sends the request, and
@@ -23,7 +23,7 @@ const struct kap_prop kap_opsgenie_props[] = {
     KAP_OPTION(STRINGS, recipients, "recipients", "recipients-list",
                "Users that are notified. Default: that of the configuration."),
     KAP_OPTION(STRING, recovery_action, "recoveryAction", "recovery_action",
-               "close: close the alert on recovery; notes: add a note."),
+               "close: close the alert on recovery; notes: add a note, and close it before the next outage."),
     KAP_OPTION(FLAG, details, "details", "details", "Send the event's details as the description."),
     KAP_OPTION(STRING, priority, NULL, "priority", "P1 to P5. Default: P1 for CRITICAL, P3 for WARNING, P5 for INFO."),
     KAP_ACCOUNT_OPTIONS("api-key"),
@@ -36,7 +36,8 @@ const struct kap_prop kap_opsgenie_config_props[] = {
     KAP_CONFIG(STRINGS, teams, "teams", "Teams that are notified."),
     KAP_CONFIG(STRINGS, recipients, "recipients", "Users that are notified."),
     KAP_CONFIG(STRING, url, "url", "URL of the alerts API."),
-    KAP_CONFIG(STRING, recovery_action, "recovery_action", "close: close the alert on recovery; notes: add a note."),
+    KAP_CONFIG(STRING, recovery_action, "recovery_action",
+               "close: close the alert on recovery; notes: add a note, and close it before the next outage."),
     KAP_CONFIG(BOOL, details, "details", "Send the event's details as the description."),
     KAP_CONFIG(BOOL, global, "global", "All alerts use this handler."),
     KAP_PROPS_END,
@@ -50,16 +51,16 @@ void kap_opsgenie_init(void *options)
     kap_props_init_strings(options, kap_opsgenie_props);
 }
 
-void kap_opsgenie_config_init(void *config, struct kap_str url, struct kap_str recovery_action)
+void kap_opsgenie_config_init(void *config, struct kap_str url)
 {
     kap_props_init_strings(config, kap_opsgenie_config_props);
     ((struct kap_opsgenie_config *)config)->url = url;
-    ((struct kap_opsgenie_config *)config)->recovery_action = recovery_action;
+    ((struct kap_opsgenie_config *)config)->recovery_action = KAP_STR("close");
 }
 
 static void init_config(void *config)
 {
-    kap_opsgenie_config_init(config, KAP_STR("https://api.opsgenie.com/v2/alerts"), KAP_STR("notes"));
+    kap_opsgenie_config_init(config, KAP_STR("https://api.opsgenie.com/v2/alerts"));
 }
 
 /* Returns the text in URL-safe base64 with padding (RFC 4648, section 5). */
@@ -71,25 +72,39 @@ static struct kap_str encode_base64url(struct kap_str s, struct kap_arena *arena
     return kap_arena_str(arena, kap_buf_str(&text));
 }
 
+/* The dot is not in the alphabet of base64, so an alias with a suffix is never that of another event ID. */
+static struct kap_str make_alias(struct kap_str id, uint32_t suffix, struct kap_arena *arena)
+{
+    struct kap_str alias = encode_base64url(id, arena);
+    if (suffix)
+        alias = kap_str(kap_arena_printf(arena, "%.*s.%08x", KAP_STR_ARG(alias), (unsigned)suffix));
+    return kap_cut_key(alias, KEY_CHARS, arena);
+}
+
 static bool is_known_action(struct kap_str action)
 {
     return kap_str_is(action, "close") || kap_str_is(action, "notes");
 }
 
-/* Builds the request that closes the alert or adds a note to it. The action comes from the options, else from the
- * configuration, and is "notes" if neither has a valid one. */
-static enum kap_status build_recovery(const struct kap_opsgenie_options *o, const struct kap_opsgenie_config *c,
+bool kap_opsgenie_leaves_alert_open(const void *options, const void *config)
+{
+    const struct kap_opsgenie_options *o = options;
+    const struct kap_opsgenie_config *c = config;
+    return kap_str_is(is_known_action(o->recovery_action) ? o->recovery_action : c->recovery_action, "notes");
+}
+
+/* Builds the request that closes the alert or adds a note to it. */
+static enum kap_status build_recovery(const struct kap_opsgenie_options *o, const struct kap_handler_env *env,
                                       const struct kap_event *ev, struct kap_str alias, struct kap_arena *arena,
                                       struct kap_http_out *ret)
 {
-    struct kap_str action = is_known_action(o->recovery_action) ? o->recovery_action : c->recovery_action;
-    if (!is_known_action(action))
-        action = KAP_STR("notes");
+    const struct kap_opsgenie_config *c = env->config;
+    const char *action = !env->must_close_incident && kap_opsgenie_leaves_alert_open(o, c) ? "notes" : "close";
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     kap_json_member_str(j, "note", kap_cut(ev->message, NOTE_CHARS, arena));
     const struct kap_str url = kap_url_join(arena, kap_account_choose(o->account, c->api_key, c->url).url, alias);
-    const char *full = kap_arena_printf(arena, "%s/%s?identifierType=alias", url.p, action.p);
+    const char *full = kap_arena_printf(arena, "%s/%s?identifierType=alias", url.p, action);
     return kap_body_make_request(&body, arena, kap_str(full), ret);
 }
 
@@ -185,8 +200,8 @@ enum kap_status kap_opsgenie_build(const void *options, const struct kap_handler
 {
     const struct kap_opsgenie_options *o = options;
     const struct kap_opsgenie_config *c = env->config;
-    const struct kap_str alias = kap_cut_key(encode_base64url(ev->id, arena), KEY_CHARS, arena);
-    KAP_TRY(ev->level == KAP_LEVEL_OK ? build_recovery(o, c, ev, alias, arena, ret)
+    const struct kap_str alias = make_alias(ev->id, env->key_suffix, arena);
+    KAP_TRY(ev->level == KAP_LEVEL_OK ? build_recovery(o, env, ev, alias, arena, ret)
                                       : build_alert(o, env, ev, alias, arena, ret));
     ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: GenieKey %s",
                                                             kap_account_choose(o->account, c->api_key, c->url).key.p));
@@ -223,8 +238,10 @@ static const char *precheck(const void *options, const void *config)
 const struct kap_handler_type kap_handler_opsgenie2 = {
     .kind = "opsgenie2",
     .deliver = KAP_DELIVER_INCIDENT,
+    .has_account_wide_keys = true,
+    .leaves_incident_open = kap_opsgenie_leaves_alert_open,
     .method = "opsGenie2",
-    .doc = "Creates alerts in OpsGenie, and closes them or adds a note on recovery. " SHUTDOWN_WARNING ".",
+    .doc = "Creates alerts in OpsGenie, and closes them on recovery. " SHUTDOWN_WARNING ".",
     .signature = "()",
     .options_size = sizeof(struct kap_opsgenie_options),
     .init = kap_opsgenie_init,

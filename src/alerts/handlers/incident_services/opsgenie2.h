@@ -34,8 +34,10 @@ extern const struct kap_handler_test kap_opsgenie_test_params[];
 extern const struct kap_handler_need kap_opsgenie_required_keys[];
 /* Sets the defaults of a struct kap_opsgenie_options. */
 void kap_opsgenie_init(void *options);
-/* Sets the defaults of a struct kap_opsgenie_config, with the service's own default URL and recovery action. */
-void kap_opsgenie_config_init(void *config, struct kap_str url, struct kap_str recovery_action);
+/* Sets the defaults of a struct kap_opsgenie_config, with the service's own default URL. */
+void kap_opsgenie_config_init(void *config, struct kap_str url);
+/* Returns whether the recovery action is "notes". It comes from the options, else from the configuration. */
+bool kap_opsgenie_leaves_alert_open(const void *options, const void *config);
 /* Builds the HTTP request for an event in `ret`, with its strings in `arena`. The request creates an alert or, for a
  * recovery, performs the recovery action. */
 enum kap_status kap_opsgenie_build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,

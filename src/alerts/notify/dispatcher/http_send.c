@@ -10,6 +10,7 @@
 #include "alerts/notify/content/event_fixups.h"
 #include "alerts/notify/content/sent_content.h"
 #include "alerts/notify/service.h"
+#include "alerts/state/table/incident_keys.h"
 #include "alerts/state/table/table.h"
 #include "base/encoding/json_repair.h"
 #include "base/network/address.h"
@@ -247,19 +248,31 @@ static enum kap_status build_request(const struct kap_handler_type *type, const 
     return KAP_OK;
 }
 
-/* Puts a recovery before the event's request, if the event has to page and its incident may be acknowledged. A service
- * with an alert for each level, which is Alertmanager, has no acknowledgements. */
-static void prepare_new_incident(const struct kap_handler_type *type, const void *options,
-                                 const struct kap_handler_env *env, const struct kap_event *ev, struct kap_http_send *s)
+/* Returns whether the event has to page, but the service may merge it into an open incident. An earlier outage may have
+ * left one on purpose, or because a recovery was sent without knowledge of the key's suffix. A service with an alert
+ * for each level, which is Alertmanager, has no incidents. */
+static bool is_incident_in_the_way(const struct kap_handler_type *type, const void *options,
+                                   const struct kap_handler_env *env, const struct kap_event *ev)
 {
-    if (type->deliver != KAP_DELIVER_INCIDENT || type->alert_per_level ||
-        !kap_topics_needs_new_incident(env->topics, ev, env->links.handler))
-        return;
+    if (type->deliver != KAP_DELIVER_INCIDENT || type->alert_per_level)
+        return false;
+    const bool may_be_left_open = env->key_suffix ||
+                                  (type->leaves_incident_open && type->leaves_incident_open(options, env->config));
+    return (may_be_left_open && kap_topics_opens_incident(env->topics, ev, env->links.handler)) ||
+           kap_topics_needs_new_incident(env->topics, ev, env->links.handler);
+}
+
+/* Puts a recovery before the event's request, which closes the incident whose key has this suffix. */
+static void prepare_closing(const struct kap_handler_type *type, const void *options, struct kap_handler_env env,
+                            const struct kap_event *ev, uint32_t key_suffix, struct kap_http_send *s)
+{
     struct kap_event recovery = type->requires_message ? kap_event_with_text(ev, s->arena) : kap_event_borrow(ev);
     struct kap_http_out closing = { 0 };
     struct kap_error ignored;
     recovery.level = KAP_LEVEL_OK;
-    if (type->build(options, env, &recovery, s->arena, &closing, &ignored) != KAP_OK)
+    env.must_close_incident = true;
+    env.key_suffix = key_suffix;
+    if (type->build(options, &env, &recovery, s->arena, &closing, &ignored) != KAP_OK)
         return;
     s->event_request = s->out;
     s->out = closing;
@@ -274,6 +287,10 @@ enum kap_status kap_http_send_new(const struct kap_handler_type *type, const voi
     struct kap_http_send *s = KAP_NEW(struct kap_http_send);
     s->arena = kap_arena_new();
     s->fd = -1;
+    const struct kap_incident_key key = type->has_account_wide_keys
+                                            ? kap_incident_key_find(env->topics, ev, env->links.handler)
+                                            : (struct kap_incident_key){ 0 };
+    chosen.key_suffix = key.suffix;
     const void *rendered;
     enum kap_status status = kap_options_render(type, options, ev, env, s->arena, &rendered, err);
     if (status == KAP_OK)
@@ -299,7 +316,8 @@ enum kap_status kap_http_send_new(const struct kap_handler_type *type, const voi
     }
     s->env = *env;
     s->idempotency_header = make_idempotency_header(ev, s->arena);
-    prepare_new_incident(type, rendered, &chosen, ev, s);
+    if (ev->level == KAP_LEVEL_OK ? key.has_plain_too : is_incident_in_the_way(type, rendered, &chosen, ev))
+        prepare_closing(type, rendered, chosen, ev, ev->level == KAP_LEVEL_OK ? 0 : key.suffix, s);
     set_transport(s);
     set_request(s);
     *ret = s;

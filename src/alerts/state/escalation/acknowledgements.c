@@ -7,12 +7,16 @@
  *
  * Several rows share one *incident* at the service if they have the same event ID, or are in one group (groups.h). It
  * is acknowledged when all of them are. The service cannot undo that. So when an acknowledgement ends, or another alert
- * joins, the handler resolves the incident and triggers a new one: see kap_topics_needs_new_incident(). */
+ * joins, the handler resolves the incident and triggers a new one: see kap_topics_needs_new_incident(). It does the
+ * same for a further page to a contact, which the service would merge into the open incident. */
 #include "alerts/state/grouping/groups.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/escalation/contacts.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
+
+#include <assert.h>
 
 /* How often a delayed acknowledgement is checked again. Polling is needed because neither a successful delivery nor a
  * change of another row sets this row's timer. */
@@ -68,27 +72,28 @@ struct incident {
     size_t n, cap;
 };
 
-static void add_entries(struct incident *in, struct kap_active_alert *o, uint64_t address)
+static void add_entries(struct incident *in, struct kap_active_alert *o, const struct kap_nflog_entry *r)
 {
     for (size_t i = 0; i < o->nflog_count; i++) {
-        if (o->nflog[i].destination.address != address)
+        if (!kap_nflog_share_incident(&o->nflog[i], r))
             continue;
         KAP_GROW(in->v, in->cap, in->n + 1);
         in->v[in->n++] = (struct kap_group_member){ o, &o->nflog[i] };
     }
 }
 
-/* Returns the incident of the row at this address. The service has one for an event ID, whichever rows and handlers
+/* Returns the incident of the row's entry. The service has one for an address and a key, whichever rows and handlers
  * report it. That includes a row whose recovery is still due. */
-static struct incident find_incident(const struct kap_topics *ts, struct kap_active_alert *o, uint64_t address)
+static struct incident find_incident(const struct kap_topics *ts, struct kap_active_alert *o,
+                                     const struct kap_nflog_entry *r)
 {
     const struct kap_str id = kap_state_id(o->state);
     struct kap_active_alert *other;
     struct incident ret = { 0 };
-    add_entries(&ret, o, address);
+    add_entries(&ret, o, r);
     for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));)
         if (other != o && !other->is_ended && kap_str_eq(kap_state_id(other->state), id))
-            add_entries(&ret, other, address);
+            add_entries(&ret, other, r);
     return ret;
 }
 
@@ -202,7 +207,7 @@ bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g)
 /* Queues the acknowledgement for the entry's destination, once all rows of its incident are acknowledged. */
 static void send_acknowledgement(struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
-    const struct incident in = find_incident(v->ts, v->alert, r->destination.address);
+    const struct incident in = find_incident(v->ts, v->alert, r);
     const bool waits = has_pending(&in) || !are_all_acknowledged(v->ts, &in, v->now_ns);
     const bool sends = !waits && may_be_paging(r);
     if (waits)
@@ -280,6 +285,26 @@ void kap_acknowledgement_reconcile(struct kap_reconcile *v)
 
 /* --- Paging again --- */
 
+/* The recent page of a topic's handler also counts for a contact at the same address, as both are about one event. */
+void kap_incident_prepare_page(struct kap_reconcile *v, const struct kap_nflog_entry *r)
+{
+    const struct incident in = find_incident(v->ts, v->alert, r);
+    bool has_paged = false;
+    assert(in.n > 0); /* It includes `r`. */
+    for (const struct kap_group_member *m = in.v; m < in.v + in.n; m++)
+        has_paged |= m->entry->is_open && kap_nflog_get_levels(m->entry) &&
+                     (kap_is_contact(kap_sym_str(m->entry->handler)) ||
+                      m->entry->queued_ns < v->now_ns - KAP_RECENT_PAGE_NS);
+    for (const struct kap_group_member *m = in.v; has_paged && m < in.v + in.n; m++) {
+        if (!m->entry->is_open || m->entry->was_acknowledged)
+            continue;
+        kap_nflog_note_stale_incident(m->entry);
+        if (m->alert != v->alert)
+            kap_effects_add_change(v->ts, v->effects, m->alert);
+    }
+    kap_free(in.v);
+}
+
 /* Returns whether the incident is as good as acknowledged for this row. An alert without data may have kept it open
  * for weeks, and we do not learn whether somebody has acknowledged it at the service. */
 static bool pages_nobody(const struct kap_group_member *m)
@@ -322,15 +347,15 @@ static struct incident find_incident_of_event(struct kap_topics *ts, const struc
     struct incident ret = { 0 };
     if (kap_event_is_group(ev)) {
         /* The index of the groups is of no use here, since a new leader delivers events before it has built that. */
-        const uint64_t address = kap_group_parse_address(ev->id);
+        const struct kap_nflog_entry group = { .destination.address = kap_group_parse_address(ev->id) };
         struct kap_active_alert *o;
         for (size_t at = 0; (o = kap_table_next(&ts->table.by_alert, &at));)
-            add_entries(&ret, o, address);
+            add_entries(&ret, o, &group);
         return ret;
     }
     struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
     const struct kap_nflog_entry *latest = o ? kap_nflog_find_latest(o, handler) : NULL;
-    return latest ? find_incident(ts, o, latest->destination.address) : ret;
+    return latest ? find_incident(ts, o, latest) : ret;
 }
 
 bool kap_topics_needs_new_incident(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
@@ -343,4 +368,24 @@ bool kap_topics_needs_new_incident(struct kap_topics *ts, const struct kap_event
     kap_unlock(&ts->lock);
     kap_free(in.v);
     return ret;
+}
+
+/* An entry whose recovery is on its way has no confirmed level in the next episode, so a doubt causes a page. */
+bool kap_topics_opens_incident(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
+{
+    if (!ts || ev->level == KAP_LEVEL_OK)
+        return false;
+    kap_lock(&ts->lock);
+    const struct incident in = find_incident_of_event(ts, ev, handler);
+    bool is_open = false;
+    for (size_t i = 0; i < in.n; i++) {
+        const struct kap_nflog_entry *r = in.v[i].entry;
+        /* The handler's own recovery may wait behind this event. */
+        const bool is_own = kap_str_eq(kap_sym_str(r->handler), handler) &&
+                            kap_str_eq(kap_sym_str(in.v[i].alert->topic->name), ev->topic);
+        is_open |= r->confirmed_level != KAP_LEVEL_OK && (r->is_open || (is_own && kap_nflog_is_pending(r)));
+    }
+    kap_unlock(&ts->lock);
+    kap_free(in.v);
+    return !is_open;
 }

@@ -98,6 +98,16 @@ static enum kap_reach get_reach(struct kap_reconcile *v, const struct kap_nflog_
 
 /* --- Notifying --- */
 
+/* How much a contact disturbs its person. */
+enum intrusion { MESSAGE, PAGING_SERVICE, CALL };
+
+static enum intrusion get_intrusion(const struct kap_handler *h)
+{
+    if (kap_handler_makes_calls(h))
+        return CALL;
+    return h->type->deliver == KAP_DELIVER_INCIDENT ? PAGING_SERVICE : MESSAGE;
+}
+
 /* Returns whether the contact is enabled, is within its hours, and matches the alert. */
 static bool is_contact_eligible(struct kap_reconcile *v, struct kap_handler *h)
 {
@@ -122,10 +132,17 @@ static int64_t get_repetition_time(const struct kap_nflog_entry *r, const struct
     return KAP_MIN(repeat_ns, kap_nflog_get_result_time(r) + (REDIAL_NS << r->nunanswered) / 2);
 }
 
+/* Returns whether the person has to be paged anew, and not just to learn of a change. */
+static bool is_page_due(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h,
+                        struct kap_turn turn)
+{
+    return r->queued_ns < turn.since_ns || get_repetition_time(r, h, turn) <= v->now_ns;
+}
+
 static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h,
                    struct kap_turn turn)
 {
-    if (r->queued_ns < turn.since_ns || get_repetition_time(r, h, turn) <= v->now_ns)
+    if (is_page_due(v, r, h, turn))
         return true;
     if (r->result == KAP_RESULT_REFUSED)
         return !kap_due_is_refused(r, h);
@@ -190,9 +207,12 @@ static enum kap_reach notify_contact(struct kap_reconcile *v, struct kap_handler
     }
     struct kap_nflog_entry *r = kap_due_ensure_nflog_entry(v, h);
     if (is_due(v, r, h, turn)) {
+        const bool needs_incident = get_intrusion(h) == PAGING_SERVICE && is_page_due(v, r, h, turn);
         if (r->queued_ns < turn.since_ns || !kap_handler_makes_calls(h))
             kap_nflog_forget_unanswered(r);
         kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
+        if (needs_incident)
+            kap_incident_prepare_page(v, r);
     }
     kap_reconcile_again(v, get_repetition_time(r, h, turn));
     return get_reach(v, r);
@@ -241,16 +261,6 @@ void kap_contacts_notify_one(struct kap_reconcile *v, struct kap_handler *h, str
         kap_reconcile_again(v, turn.start_ns);
     else
         (void)notify_contact(v, h, turn, turn.start_ns);
-}
-
-/* How much a contact disturbs its person. */
-enum intrusion { MESSAGE, PAGING_SERVICE, CALL };
-
-static enum intrusion get_intrusion(const struct kap_handler *h)
-{
-    if (kap_handler_makes_calls(h))
-        return CALL;
-    return h->type->deliver == KAP_DELIVER_INCIDENT ? PAGING_SERVICE : MESSAGE;
 }
 
 void kap_contacts_inform_person(struct kap_reconcile *v, const struct kap_step_person *p, struct kap_turn turn)

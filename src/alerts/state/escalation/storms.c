@@ -4,7 +4,8 @@
  *
  * The first row of the storm that is due sends the page, and becomes its *holder*. The other rows are not sent to the
  * contact, and the holder's recovery waits until they have ended. If the page is closed, is refused or gets a lower
- * level, the next row is sent. So is a row that begins after the holder has lost its data (no_data.h). The table's
+ * level, the next row is sent. So is a row that begins after the holder has lost its data (no_data.h), and one
+ * that begins a further round after the holder has ended, as that has no rounds any more. The table's
  * driver may regroup the alerts of a storm at any time, but with these rules a wrong grouping costs a further page, and
  * never a missing one. */
 #include "alerts/state/table/table_internal.h"
@@ -27,6 +28,14 @@ bool kap_storm_applies(const struct kap_topics *ts, const struct kap_handler *h)
     return ts->opts.driver.find_storm && is_incident_contact(h);
 }
 
+static bool is_past_first_round(const struct kap_active_alert *o)
+{
+    for (size_t i = 0; i < o->nescalations; i++)
+        if (o->escalations[i].round > 1)
+            return true;
+    return false;
+}
+
 const struct kap_nflog_entry *kap_storm_find_page(const struct kap_reconcile *v, const struct kap_handler *h)
 {
     const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, h->destination.address);
@@ -36,7 +45,8 @@ const struct kap_nflog_entry *kap_storm_find_page(const struct kap_reconcile *v,
     for (size_t at = 0; (holder = kap_table_match(&v->ts->table.by_storm, v->storm.key, &at));) {
         r = holder->storm_key == v->storm.key ? kap_nflog_find(holder, h->name, h->destination.address) : NULL;
         if (r && r->is_open && r->level >= v->alert->level && r->result != KAP_RESULT_REFUSED &&
-            !kap_no_data_is_new_problem(v->alert, holder))
+            !kap_no_data_is_new_problem(v->alert, holder) &&
+            (holder->level != KAP_LEVEL_OK || !is_past_first_round(v->alert)))
             return r;
     }
     return NULL;

@@ -7,6 +7,7 @@
 #include "alerts/state/escalation/stand_ins.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/lifecycle/retirements.h"
+#include "alerts/state/table/incident_keys.h"
 
 /* Does what kap_due_ensure_entry() does, but returns NULL if the handler has no entry and needs none. */
 static struct kap_nflog_entry *get_entry_for_event(struct kap_new_event *e, const struct kap_handler *h,
@@ -47,8 +48,10 @@ static bool decide_unrecorded_event(struct kap_topics *ts, const struct kap_new_
     if ((e->ev->is_quiet && !takes_quiet_recovery(e, h)) || is_muted_or_off(e, h) ||
         !kap_topic_matches_event(e->topic, h, e->ev))
         return false;
-    return !kap_handler_is_pinned(h) ||
-           !kap_due_is_open_elsewhere(ts, e->alert, e->ev->id, kap_due_get_destination(ts, h, e->ev).address);
+    if (!kap_handler_is_pinned(h))
+        return true;
+    const struct kap_nflog_entry unsent = { .destination = kap_due_get_destination(ts, h, e->ev) };
+    return !kap_due_is_open_elsewhere(ts, e->alert, e->ev->id, &unsent) && !kap_incident_key_is_taken(ts, e->ev->id, h);
 }
 
 /* Returns whether reconciling has to decide for a pinned handler, because several sources share the open row. As in
@@ -77,7 +80,7 @@ static bool decide_pinned_recovery(struct kap_topics *ts, struct kap_new_event *
     ev.level_before = e->alert->previous;
     const bool sends = r && kap_due_needs_recovery(ts, e->alert, r, h, &ev);
     if (sends)
-        kap_due_record_event(e, r, h);
+        kap_due_record_event(ts, e, r, h);
     else if (r && !kap_due_is_sharing_undecided(ts, e->alert, r, h))
         kap_nflog_note_up_to_date(r, KAP_LEVEL_OK, e->alert->level);
     return sends;
@@ -144,7 +147,7 @@ static bool decide_ordinary_event(struct kap_topics *ts, struct kap_new_event *e
     }
     const bool matches = matches_new_event(e, h), sends = is_ok ? kap_due_should_send_recovery(r, h, matches) : matches;
     if (sends)
-        kap_due_record_event(e, r, h);
+        kap_due_record_event(ts, e, r, h);
     else
         skip_event(e, r, h);
     /* The row may have no timer, or one that fires after the repetition is due. */
@@ -229,7 +232,7 @@ bool kap_due_decide_repetition(struct kap_topics *ts, struct kap_new_event *e, s
     } else if (r && sends && !kap_nflog_is_pending(r)) {
         /* The former result may be that of a lower level from the other side of a partition. Until the repetition
          * arrives, the alert would seem to have reached nobody. */
-        kap_due_record_event(e, r, h);
+        kap_due_record_event(ts, e, r, h);
     } else if (r && sends) {
         kap_nflog_note_queued_again(r, e->ev->level, e->alert->level);
     } else if (r) {

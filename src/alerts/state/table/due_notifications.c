@@ -5,6 +5,7 @@
 #include "alerts/notify/destination.h"
 #include "alerts/notify/service.h"
 #include "alerts/state/table/encoding.h"
+#include "alerts/state/table/incident_keys.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -176,9 +177,11 @@ static struct kap_queued_notification describe_notification(const struct kap_han
                                              .handler_version = kap_due_get_handler_version(h) };
 }
 
-void kap_due_record_event(const struct kap_new_event *e, struct kap_nflog_entry *r, const struct kap_handler *h)
+void kap_due_record_event(struct kap_topics *ts, const struct kap_new_event *e, struct kap_nflog_entry *r,
+                          const struct kap_handler *h)
 {
     const struct kap_queued_notification n = describe_notification(h, e->alert, e->ev, e->wall_ns);
+    kap_incident_key_choose(ts, e->alert, r, h);
     kap_nflog_note_queued(r, &n, e->alert->level);
 }
 
@@ -205,6 +208,7 @@ void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap
     ev->nth = is_repetition ? (uint32_t)(v->now_ns / KAP_MS % KAP_NTH_ACKNOWLEDGEMENT) : from->nth;
     struct kap_queued_notification n = describe_notification(h, v->alert, ev, v->now_ns);
     n.cause = h ? KAP_CAUSE_RECONCILE : KAP_CAUSE_FORMER_DESTINATION;
+    kap_incident_key_choose(v->ts, v->alert, r, h);
     kap_nflog_note_queued(r, &n, v->alert->level);
     struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_get_name(v->alert));
     e->ev = ev;

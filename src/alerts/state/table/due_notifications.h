@@ -63,7 +63,8 @@ bool kap_due_waits_after_refusal(struct kap_reconcile *v, const struct kap_nflog
 /* Sends the row's level to a pinned destination that no handler of its topic has. */
 void kap_due_send_to_former(struct kap_reconcile *v, struct kap_nflog_entry *r, enum kap_level previous);
 /* Records that the new event was queued for the handler. */
-void kap_due_record_event(const struct kap_new_event *e, struct kap_nflog_entry *r, const struct kap_handler *h);
+void kap_due_record_event(struct kap_topics *ts, const struct kap_new_event *e, struct kap_nflog_entry *r,
+                          const struct kap_handler *h);
 
 /* --- nflog_lookup.c: the entry of a handler --- */
 /* Returns where the handler sends this event. For a pinned handler with templates in its options, that depends on the
@@ -95,11 +96,11 @@ void kap_due_inherit_entry(struct kap_active_alert *o, struct kap_nflog_entry *r
 struct kap_destination kap_due_get_present_destination(struct kap_reconcile *v, const struct kap_handler *h);
 
 /* --- due_recoveries.c: rule 1 --- */
-/* Returns whether another alert with this event ID is open at the address. The service has one incident for an event
- * ID, whichever topics and tasks report it, so only the last row sends the recovery. `o` is NULL if the row has no
- * active alert. */
+/* Returns whether another alert with this event ID is open in the entry's incident. The service has one incident for an
+ * event ID, whichever topics and tasks report it, so only the last row sends the recovery. `o` is NULL if the row has
+ * no active alert. */
 bool kap_due_is_open_elsewhere(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str id,
-                               uint64_t address);
+                               const struct kap_nflog_entry *r);
 /* Returns whether the entry shares its incident with another open alert, and only further results will show which of
  * them has to close it. `h` is NULL if the handler no longer exists. */
 bool kap_due_is_sharing_undecided(const struct kap_topics *ts, const struct kap_active_alert *o,

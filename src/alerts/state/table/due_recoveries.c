@@ -19,10 +19,10 @@ static bool is_mirror(const struct kap_topics *ts, const struct kap_active_alert
     return false;
 }
 
-/* Iterates over the other open alerts that were sent to the address with this event ID. Set `*at` to 0 first. Returns
+/* Iterates over the other open alerts with this event ID that share the incident of `r`. Set `*at` to 0 first. Returns
  * the entry and stores its row in `ret_row`, or returns NULL at the end. `o` may be NULL. */
 static struct kap_nflog_entry *find_next_sharer(const struct kap_topics *ts, const struct kap_active_alert *o,
-                                                struct kap_str id, uint64_t address, size_t *at,
+                                                struct kap_str id, const struct kap_nflog_entry *r, size_t *at,
                                                 struct kap_active_alert **ret_row)
 {
     struct kap_active_alert *other;
@@ -30,7 +30,7 @@ static struct kap_nflog_entry *find_next_sharer(const struct kap_topics *ts, con
         if (other->level == KAP_LEVEL_OK || !kap_str_eq(kap_state_id(other->state), id))
             continue;
         for (size_t i = 0; i < other->nflog_count; i++)
-            if (other->nflog[i].is_open && other->nflog[i].destination.address == address &&
+            if (other->nflog[i].is_open && kap_nflog_share_incident(&other->nflog[i], r) &&
                 !(o && is_mirror(ts, o, other)))
                 return &other->nflog[i];
     }
@@ -38,10 +38,10 @@ static struct kap_nflog_entry *find_next_sharer(const struct kap_topics *ts, con
 }
 
 bool kap_due_is_open_elsewhere(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str id,
-                               uint64_t address)
+                               const struct kap_nflog_entry *r)
 {
     struct kap_active_alert *other;
-    return find_next_sharer(ts, o, id, address, &(size_t){ 0 }, &other);
+    return find_next_sharer(ts, o, id, r, &(size_t){ 0 }, &other);
 }
 
 /* Returns whether the entry's service has one incident for each event ID, which other rows may share. `h` is NULL if
@@ -65,8 +65,7 @@ bool kap_due_is_sharing_undecided(const struct kap_topics *ts, const struct kap_
 {
     struct kap_active_alert *other;
     size_t at = 0;
-    const struct kap_nflog_entry *theirs = find_next_sharer(ts, o, kap_state_id(o->state), r->destination.address, &at,
-                                                            &other);
+    const struct kap_nflog_entry *theirs = find_next_sharer(ts, o, kap_state_id(o->state), r, &at, &other);
     return theirs &&
            (kap_nflog_is_pending(r) || (kap_nflog_is_pending(theirs) && theirs->confirmed_level == KAP_LEVEL_OK)) &&
            has_incidents(ts, r, h);
@@ -88,7 +87,7 @@ void kap_due_note_shared_result(struct kap_topics *ts, const struct kap_active_a
     const bool is_acknowledgement = n->tag == KAP_TAG_ACKNOWLEDGEMENT;
     struct kap_active_alert *other;
     struct kap_nflog_entry *theirs;
-    for (size_t at = 0; (theirs = find_next_sharer(ts, o, n->row.id, r->destination.address, &at, &other));) {
+    for (size_t at = 0; (theirs = find_next_sharer(ts, o, n->row.id, r, &at, &other));) {
         const bool is_as_expected = is_acknowledgement ? theirs->is_acknowledged == (n->result == KAP_RESULT_SENT)
                                                        : n->level != KAP_LEVEL_OK && !theirs->is_acknowledged;
         if (is_as_expected || kap_nflog_is_grouped(o, r) ||
@@ -162,8 +161,7 @@ bool kap_due_needs_recovery(struct kap_topics *ts, const struct kap_active_alert
         return false;
     if (h && !kap_is_contact(h->id) && h->rules.end != KAP_END_ALWAYS && !kap_topic_matches_event(o->topic, h, ev))
         return false;
-    return !has_incidents(ts, r, h) ||
-           !kap_due_is_open_elsewhere(ts, o, kap_state_id(o->state), r->destination.address);
+    return !has_incidents(ts, r, h) || !kap_due_is_open_elsewhere(ts, o, kap_state_id(o->state), r);
 }
 
 /* Returns whether another handler has already sent the recovery to the entry's address, as happens after a rename. */
@@ -171,7 +169,7 @@ static bool has_got_recovery(const struct kap_active_alert *o, const struct kap_
 {
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_nflog_entry *other = &o->nflog[i];
-        if (other != r && other->destination.address == r->destination.address && other->result && !other->is_open &&
+        if (other != r && kap_nflog_share_incident(other, r) && other->result && !other->is_open &&
             other->queued_ns >= r->queued_ns && !kap_is_contact(kap_sym_str(r->handler)))
             return true;
     }

@@ -44,6 +44,18 @@ static void unite_results(struct kap_nflog_entry *entry, const struct kap_nflog_
         kap_nflog_note_unknown_acknowledgement(entry);
 }
 
+/* Keeps a key with a suffix that either side has chosen, and records whether the other one has used the plain key. */
+static void unite_keys(struct kap_nflog_entry *entry, const struct kap_nflog_entry *ours,
+                       const struct kap_nflog_entry *theirs)
+{
+    const struct kap_nflog_entry *other = kap_nflog_get_key(ours).suffix ? theirs : ours;
+    const struct kap_incident_key other_key = kap_nflog_get_key(other);
+    struct kap_incident_key key = kap_nflog_get_key(other == ours ? theirs : ours);
+    key.has_plain_too |= other_key.suffix ? other_key.has_plain_too : kap_nflog_may_be_open(other);
+    if (key.suffix)
+        kap_nflog_set_key(entry, key);
+}
+
 /* Merges the other version's entry into the notification log. With `prefer_theirs`, only the other version has changed,
  * and its entry wins. With `both_changed`, the later notification wins, and a pinned destination becomes uncertain if
  * the two sides have sent it different things. */
@@ -60,6 +72,8 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
     if (is_same ? kap_nflog_is_pending(&ours) && !kap_nflog_is_pending(theirs) && theirs->result != KAP_RESULT_NONE
                 : is_new || prefer_theirs || (both_changed && is_theirs_last(&ours, theirs)))
         kap_nflog_load(entry, theirs);
+    if (both_changed)
+        unite_keys(entry, &ours, theirs);
     const bool is_grouped = kap_nflog_is_grouped(alert, entry);
     /* The destination is not pinned. The replicated log usually sends it the newest event again if that is needed.
      * Otherwise reconciling does, if the other side has left it with another level. That includes an alert that has
@@ -69,6 +83,13 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
         const bool may_be_due = both_changed && (level != KAP_LEVEL_OK || !is_new);
         if ((may_be_due && entry->level != level && entry->result == KAP_RESULT_SENT) ||
             (entry->level != alert->level && (ours.is_out_of_date || theirs->is_out_of_date)))
+            kap_nflog_note_missed_event(entry);
+        /* A refusal has changed nothing there, so the destination may have what either side has sent. */
+        if (both_changed && !is_new && entry->result == KAP_RESULT_REFUSED && theirs->result == KAP_RESULT_SENT)
+            kap_nflog_note_possible_levels(entry, 1U << theirs->confirmed_level);
+        /* One side's message with this recovery may resolve the group after the other's has listed a further alert.
+         * With news, the row causes another message if the group has open alerts. */
+        if (is_grouped && both_changed && !is_new && alert->level == KAP_LEVEL_OK && entry->queued_ns)
             kap_nflog_note_missed_event(entry);
         /* The log repeats only events, and not what reconciling has sent. */
         if (!is_grouped && (ours.is_from_reconcile || theirs->is_from_reconcile) && ours.possible_levels &&
@@ -91,6 +112,15 @@ static void reset_stale_page(struct kap_nflog_entry *entry)
     if (kap_is_contact(kap_sym_str(entry->handler)) && kap_nflog_is_pending(entry) &&
         entry->confirmed_level == KAP_LEVEL_OK)
         kap_nflog_note_stale_page(entry);
+}
+
+/* Records that an incident from an earlier episode may be closed. The side that has seen that episode end keeps no
+ * record of its recovery. */
+static void doubt_earlier_incident(const struct kap_active_alert *alert, struct kap_nflog_entry *entry)
+{
+    if (entry->is_open && entry->destination.options && !kap_is_contact(kap_sym_str(entry->handler)) &&
+        entry->queued_ns < alert->timestamps.began_ns)
+        kap_nflog_note_unknown_level(entry);
 }
 
 /* Returns whether escalation `a` is ahead of `b`: in a later round, at a later step, or begun earlier. */
@@ -160,6 +190,8 @@ void kap_active_alert_merge(struct kap_active_alert *alert, const struct kap_act
             merge_nflog_entry(alert, &other->nflog[i], trusted == other, !trusted);
     for (size_t i = nown; i < alert->nflog_count && is_other_episode; i++)
         reset_stale_page(&alert->nflog[i]);
+    for (size_t i = 0; i < alert->nflog_count && is_other_episode && !trusted; i++)
+        doubt_earlier_incident(alert, &alert->nflog[i]);
     if (alert->level == KAP_LEVEL_OK || other->level == KAP_LEVEL_OK || alert->open_ns != other->open_ns)
         return;
     merge_timestamps(&alert->timestamps, &other->timestamps, alert->level_ns == other->level_ns);

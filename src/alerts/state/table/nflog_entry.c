@@ -10,12 +10,27 @@
 
 #define RESULT_DELAY_UNIT_NS (100 * KAP_MS)
 enum { ALL_LEVELS = 0xf, UNANSWERED_MAX = 7 };
+/* Flags in an entry's `thread`, above the 32 bits of a key's suffix. No service's ID of a thread has the first. */
+#define HOLDS_KEY (UINT64_C(1) << 63)
+#define HAS_PLAIN_KEY_TOO (UINT64_C(1) << 32)
 
 /* --- Reading --- */
 
 static bool is_contact(const struct kap_nflog_entry *entry)
 {
     return kap_is_contact(kap_sym_str(entry->handler));
+}
+
+struct kap_incident_key kap_nflog_get_key(const struct kap_nflog_entry *entry)
+{
+    const uint64_t bits = entry->thread & HOLDS_KEY ? entry->thread : 0;
+    return (struct kap_incident_key){ (uint32_t)bits, (bits & HAS_PLAIN_KEY_TOO) != 0 };
+}
+
+bool kap_nflog_share_incident(const struct kap_nflog_entry *a, const struct kap_nflog_entry *b)
+{
+    return a->destination.address == b->destination.address &&
+           kap_nflog_get_key(a).suffix == kap_nflog_get_key(b).suffix;
 }
 
 int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry)
@@ -72,6 +87,8 @@ void kap_nflog_inherit_incident(struct kap_nflog_entry *entry, const struct kap_
 {
     assert(other->is_open);
     kap_nflog_assume_sent(entry, other->level, true, other->queued_ns);
+    if (other->thread & HOLDS_KEY)
+        entry->thread = other->thread;
     entry->is_acknowledged = other->is_acknowledged;
     entry->was_acknowledged = other->was_acknowledged;
     /* If the other handler has yet to open a new incident after an acknowledgement, that duty is inherited too. */
@@ -96,7 +113,8 @@ void kap_nflog_note_level_change(struct kap_nflog_entry *entry)
 bool kap_nflog_begin_episode(struct kap_nflog_entry *entry)
 {
     const bool is_pending = kap_nflog_is_pending(entry);
-    entry->thread = 0;
+    const uint64_t key = entry->thread & HOLDS_KEY ? entry->thread : 0;
+    entry->thread = key;
     entry->announced_by = 0;
     /* A contact that has refused the recovery is tried again, also if the escalation continues its round. */
     if (entry->result == KAP_RESULT_REFUSED && is_contact(entry))
@@ -107,10 +125,11 @@ bool kap_nflog_begin_episode(struct kap_nflog_entry *entry)
     const unsigned open_levels = is_pending && entry->destination.options ? kap_nflog_get_levels(entry) : 0;
     const bool was_acknowledged = entry->was_acknowledged;
     kap_nflog_init(entry, entry->handler, entry->destination);
+    entry->thread = key;
     entry->was_acknowledged = was_acknowledged;
     entry->possible_levels = open_levels & ALL_LEVELS;
     /* An acknowledged incident that was not resolved, as with noRecoveries(), has to be replaced. */
-    return was_acknowledged || (open_levels && !is_contact(entry));
+    return was_acknowledged || ((open_levels || (key && is_pending)) && !is_contact(entry));
 }
 
 void kap_nflog_note_missed_event(struct kap_nflog_entry *entry)
@@ -151,6 +170,12 @@ void kap_nflog_note_renewal(struct kap_nflog_entry *entry, bool makes_calls)
 }
 
 /* --- Notifications --- */
+
+void kap_nflog_set_key(struct kap_nflog_entry *entry, struct kap_incident_key key)
+{
+    assert(key.suffix);
+    entry->thread = HOLDS_KEY | (key.has_plain_too ? HAS_PLAIN_KEY_TOO : 0) | key.suffix;
+}
 
 static void set_latest_notification(struct kap_nflog_entry *entry, const struct kap_queued_notification *n)
 {

@@ -52,7 +52,8 @@ struct kap_nflog_entry {
     int64_t queued_ns;
     /* Wall-clock time of `listed_result`. */
     int64_t listed_result_ns;
-    /* The service's ID of the thread in which the messages of this episode are, or 0 (threads.h). */
+    /* The service's ID of the thread in which the messages of this episode are, or 0 (threads.h). For a service with
+     * incidents it holds their key instead, which kap_nflog_get_key() reads. */
     uint64_t thread;
     /* Identifies the latest notification, so that its result can be matched (kap_notification_tag()). */
     uint32_t tag;
@@ -97,6 +98,15 @@ struct kap_nflog_entry {
     uint16_t result_delay;
 };
 
+/* The key under which a destination's incident is open (incident_keys.h). */
+struct kap_incident_key {
+    /* What follows the event ID in the key, or 0 for the plain key. */
+    uint32_t suffix;
+    /* The plain key may have been used instead, as on the other side of a partition, so the recovery has to close both.
+     */
+    bool has_plain_too;
+};
+
 /* --- Reading --- */
 
 /* Returns whether the entry's latest notification is still queued or being retried. */
@@ -118,6 +128,15 @@ static inline unsigned kap_nflog_get_known_levels(const struct kap_nflog_entry *
     return entry->possible_levels | 1U << entry->confirmed_level;
 }
 
+/* Returns whether the destination may have the open alert, or is about to get it. */
+static inline bool kap_nflog_may_be_open(const struct kap_nflog_entry *entry)
+{
+    return entry->is_open || kap_nflog_get_levels(entry) || kap_nflog_is_pending(entry);
+}
+
+struct kap_incident_key kap_nflog_get_key(const struct kap_nflog_entry *entry);
+/* Returns whether two entries with the same event ID stand for one incident at their service. */
+bool kap_nflog_share_incident(const struct kap_nflog_entry *a, const struct kap_nflog_entry *b);
 /* Returns when a contact's latest notification got its final result. The time is rounded down to a tenth of a second,
  * and is at most 54 minutes after `queued_ns`. */
 int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry);
@@ -174,6 +193,8 @@ struct kap_queued_notification {
     uint32_t tag, handler_version;
 };
 
+/* Records the key of the destination's incident. It must have a suffix, and lasts as long as the entry. */
+void kap_nflog_set_key(struct kap_nflog_entry *entry, struct kap_incident_key key);
 /* Records that the notification of a single alert was queued. */
 void kap_nflog_note_queued(struct kap_nflog_entry *entry, const struct kap_queued_notification *n,
                            enum kap_level row_level);
@@ -228,7 +249,8 @@ void kap_nflog_note_acknowledgement_ended(struct kap_nflog_entry *entry);
 /* Records that the service may or may not have an acknowledgement. It is sent the present one again, or else the alert
  * in a new incident. */
 void kap_nflog_note_unknown_acknowledgement(struct kap_nflog_entry *entry);
-/* Records that somebody may have acknowledged the open incident at the service, so that it pages nobody. */
+/* Records that the open incident would page nobody again, because somebody may have acknowledged it at the service, or
+ * because the service merges a further page into it. The next notification replaces it. */
 void kap_nflog_note_stale_incident(struct kap_nflog_entry *entry);
 
 #endif

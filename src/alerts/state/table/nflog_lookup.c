@@ -164,7 +164,8 @@ void kap_due_inherit_entry(struct kap_active_alert *o, struct kap_nflog_entry *r
     for (size_t i = 0; i < o->nflog_count && r->is_out_of_date && !r->queued_ns && r->destination.options; i++) {
         const struct kap_nflog_entry *other = &o->nflog[i];
         if (other->destination.address != r->destination.address || !other->is_open || other->level != o->level ||
-            other->result == KAP_RESULT_REFUSED)
+            other->result == KAP_RESULT_REFUSED ||
+            !kap_destinations_have_same_api_key(other->destination.options, r->destination.options))
             continue;
         kap_nflog_inherit_incident(r, other);
     }

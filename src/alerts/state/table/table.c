@@ -421,12 +421,8 @@ void kap_alert_table_add_former(struct kap_topics *ts, const struct kap_nflog_en
     (void)kap_map_put(ts->table.former_destinations, kap_buf_str(name), f);
 }
 
-/* Returns the notification log entry that a result belongs to, or NULL. A handler may have several entries. The one
- * with this pending notification is preferred, since the entry of a former address may have had the same tag. If a
- * later notification has replaced it, the newest entry counts. The result of a grouped message applies only to its own
- * group. */
-static struct kap_nflog_entry *find_entry_for_result(const struct kap_active_alert *o,
-                                                     const struct kap_notification_result *n)
+struct kap_nflog_entry *kap_nflog_find_for_result(const struct kap_active_alert *o,
+                                                  const struct kap_notification_result *n)
 {
     struct kap_nflog_entry *found = NULL;
     for (size_t i = 0; i < o->nflog_count; i++) {
@@ -462,7 +458,7 @@ bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notificati
     struct kap_topic *t = kap_topics_find(ts, n->row.topic);
     const struct kap_state *st = t ? find_and_prefetch(t, n->row.id) : NULL;
     struct kap_active_alert *o = st ? st->active_alert : NULL;
-    struct kap_nflog_entry *r = o ? find_entry_for_result(o, n) : NULL;
+    struct kap_nflog_entry *r = o ? kap_nflog_find_for_result(o, n) : NULL;
     const bool is_list_changed = r && kap_nflog_note_listed_result(r, n, o->level);
     if (t && kap_is_contact(n->handler))
         kap_contacts_note_attempt(ts, t, n);
@@ -504,7 +500,7 @@ bool kap_topics_is_queued_again(struct kap_topics *ts, const struct kap_event *e
                                                .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth) };
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
-    const struct kap_nflog_entry *own = o ? find_entry_for_result(o, &n) : NULL;
+    const struct kap_nflog_entry *own = o ? kap_nflog_find_for_result(o, &n) : NULL;
     const struct kap_nflog_entry *latest = own && own->tag == n.tag && kap_nflog_is_pending(own)
                                                ? kap_nflog_find_latest(o, handler)
                                                : NULL;
@@ -538,7 +534,7 @@ unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_e
         return levels;
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
-    const struct kap_nflog_entry *r = o ? find_entry_for_result(o, &n) : NULL;
+    const struct kap_nflog_entry *r = o ? kap_nflog_find_for_result(o, &n) : NULL;
     if (r && (kap_nflog_get_levels(r) || ev->level != KAP_LEVEL_OK))
         levels = kap_nflog_get_levels(r) & others & ~find_shared_levels(ts, o, r->destination);
     kap_unlock(&ts->lock);

@@ -152,8 +152,11 @@ bool kap_topics_is_queued_again(struct kap_topics *ts, const struct kap_event *e
  * earlier deliveries. If those are unknown or `ts` is NULL, all other levels count, unless the event's previous level
  * is OK. Any thread may call it. */
 unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler);
-/* Returns whether this event has to page people, but the handler's service has an acknowledged incident for it, and so
- * would notify nobody. Returns false if `ts` is NULL. Any thread may call it. */
+/* Returns whether the handler's service is not known to have the open alert of this event yet. Returns false for a
+ * recovery, and if `ts` is NULL. Any thread may call it. */
+bool kap_topics_opens_incident(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler);
+/* Returns whether this event has to page people, but the handler's service would merge it into an incident that
+ * notifies nobody again. Returns false if `ts` is NULL. Any thread may call it. */
 bool kap_topics_needs_new_incident(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler);
 
 /* --- Reconciling and commands --- */

@@ -253,6 +253,8 @@ bool kap_due_check_hours(struct kap_reconcile *v, const struct kap_handler *h);
 bool kap_handler_takes_acknowledgements(const struct kap_handler *h);
 /* Sends the row's acknowledgement to the destinations that lack it. Call it after kap_escalation_reconcile(). */
 void kap_acknowledgement_reconcile(struct kap_reconcile *v);
+/* Makes the page that was just queued for the entry replace its incident, if that has paged already. */
+void kap_incident_prepare_page(struct kap_reconcile *v, const struct kap_nflog_entry *r);
 /* Returns whether the row has an acknowledgement that applies to the entry's latest notification. */
 bool kap_nflog_is_acknowledged(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_nflog_entry *r,
                                int64_t wall_ns);
@@ -397,6 +399,12 @@ void kap_alert_table_write_note(const struct kap_active_alert *o, const struct k
 /* Registers the entry's destination as one that its handler no longer has, so that a recovery can still be delivered
  * there. Appends the handler ID for this delivery, "HANDLER@ADDRESS", to `name` unless that is NULL. */
 void kap_alert_table_add_former(struct kap_topics *ts, const struct kap_nflog_entry *r, struct kap_buf *name);
+/* Returns the notification log entry that a result belongs to, or NULL. A handler may have several entries. The one
+ * with this pending notification is preferred, since the entry of a former address may have had the same tag. If a
+ * later notification has replaced it, the newest entry counts. The result of a grouped message applies only to its own
+ * group. */
+struct kap_nflog_entry *kap_nflog_find_for_result(const struct kap_active_alert *o,
+                                                  const struct kap_notification_result *n);
 /* Replaces the row of the event's ID in the topic, and returns its state. The table takes ownership of `o`, which may
  * be NULL. `sent` is the level of the latest event that was not muted. */
 struct kap_state *kap_alert_table_put_row(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,

@@ -125,6 +125,8 @@ TEST(pagers)
           "\"user\",\"username\":"
           "\"r2\"}]}");
     sends(&kap_handler_opsgenie2, "{}", CONFIG("url", "http://u/alerts"), KAP_LEVEL_OK,
+          "http://u/alerts/SUQ=/close?identifierType=alias", NULL, "{\"note\":\"ID OK\"}");
+    sends(&kap_handler_opsgenie2, "{}", CONFIG("url", "http://u/alerts", "recovery_action", "notes"), KAP_LEVEL_OK,
           "http://u/alerts/SUQ=/notes?identifierType=alias", NULL, "{\"note\":\"ID OK\"}");
     sends(&kap_handler_opsgenie, "{\"teams-list\":[\"t1\"]}", CONFIG("url", "http://u/alert", "api-key", "k"),
           KAP_LEVEL_CRITICAL, "http://u/alert/", NULL,

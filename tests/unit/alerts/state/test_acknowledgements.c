@@ -156,6 +156,26 @@ WORLD_TEST(the_next_alert_replaces_an_acknowledged_incident_that_got_no_recovery
     }
 }
 
+WORLD_TEST(a_later_round_replaces_the_incident_of_a_contact_but_a_reminder_not_that_of_a_handler)
+{
+    const struct kap_event ev = { .topic = KAP_STR("t"), .id = KAP_STR("x"), .level = KAP_LEVEL_CRITICAL };
+    w->rounds_ns = 10 * KAP_MINUTE;
+    add_handler(w, "duty", ", repeat: 30m");
+    define(w, "t", "page", "oncall", "ops", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    advance(w, 2 * STEP_NS + 5 * KAP_MINUTE);
+    assert_false(kap_topics_needs_new_incident(leader(w), &ev, KAP_STR("ann/pager")));
+    w->is_stalled = true;
+    advance(w, 9 * KAP_MINUTE);
+    assert_non_null(strstr(strstr(w->sent.p, "dan/pager"), "duty:CRITICAL"));
+    assert_false(needs_new_incident(w, "t"));
+    change_leader(w);
+    assert_true(kap_topics_needs_new_incident(leader(w), &ev, KAP_STR("ann/pager")));
+    w->is_stalled = false;
+    (void)deliver(w);
+    assert_false(kap_topics_needs_new_incident(leader(w), &ev, KAP_STR("ann/pager")));
+}
+
 WORLD_TEST(a_further_handler_of_the_destination_knows_the_acknowledgement)
 {
     add_handler(w, "duty", "");

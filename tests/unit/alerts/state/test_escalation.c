@@ -827,6 +827,18 @@ WORLD_TEST(the_page_of_an_ended_alert_stands_for_new_alerts_only_for_an_hour)
     }
 }
 
+WORLD_TEST(a_storm_pages_in_later_rounds_after_its_first_alert_has_ended)
+{
+    w->rounds_ns = 10 * KAP_MINUTE;
+    begin_storm(w);
+    submit(w, event_now(w, "t", "z", KAP_LEVEL_WARNING));
+    raise_level(w, KAP_LEVEL_OK);
+    advance(w, 2 * STEP_NS + 5 * KAP_MINUTE);
+    kap_buf_reset(&w->sent);
+    advance(w, 9 * KAP_MINUTE);
+    SENT(w, "ann/chat:WARNING ann/pager:WARNING ann/chat:WARNING");
+}
+
 WORLD_TEST(a_worse_alert_of_a_storm_gets_a_page_of_its_own)
 {
     begin_storm(w);

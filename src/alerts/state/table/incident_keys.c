@@ -1,0 +1,113 @@
+/* Implements incident_keys.h, which gives the incidents of different responders different keys. */
+#include "alerts/state/table/incident_keys.h"
+
+#include "alerts/notify/destination.h"
+#include "alerts/state/grouping/groups.h"
+#include "alerts/state/table/encoding.h"
+#include "alerts/state/table/table_internal.h"
+#include "base/memory/mem.h"
+
+/* Returns the kind and the options of the entry's destination, or NULL if it is not pinned and its handler is gone. */
+static const struct kap_sym *get_definition(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
+{
+    const struct kap_handler *h = r->destination.options ? NULL : kap_topic_find_handler(o->topic, r->handler);
+    return h && h->type->has_account_wide_keys ? kap_destination_pin(h, NULL).options : r->destination.options;
+}
+
+static bool has_account_wide_keys(const struct kap_topics *ts, const struct kap_sym *definition)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const struct kap_handler_type *type = kap_topics_find_type(ts, kap_destination_kind(definition, arena));
+    return type && type->has_account_wide_keys;
+}
+
+/* A search among the entries of an event ID whose incidents may be open. */
+struct search {
+    const struct kap_topics *ts;
+    /* The entry that needs a key, and its definition. Both may be NULL. */
+    const struct kap_nflog_entry *own;
+    const struct kap_sym *definition;
+    /* Another entry with the same responders, or NULL. */
+    const struct kap_nflog_entry *sharer;
+    /* An entry with other responders has the plain key. */
+    bool is_plain_taken;
+};
+
+static void search_row(struct search *s, const struct kap_active_alert *o)
+{
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        const struct kap_nflog_entry *r = &o->nflog[i];
+        if (r == s->own || !kap_nflog_may_be_open(r) || kap_nflog_is_grouped(o, r))
+            continue;
+        const struct kap_sym *definition = get_definition(o, r);
+        const struct kap_incident_key key = kap_nflog_get_key(r);
+        if (s->own && r->destination.address == s->own->destination.address &&
+            kap_destinations_have_same_api_key(definition, s->definition))
+            s->sharer = r;
+        else if (definition && (!key.suffix || key.has_plain_too))
+            s->is_plain_taken |= has_account_wide_keys(s->ts, definition);
+    }
+}
+
+/* Searches the rows with this event ID that have a pinned destination, other than `except`. An ended one may
+ * still be sending its recovery. */
+static void search_rows(struct search *s, struct kap_str id, const struct kap_active_alert *except)
+{
+    const struct kap_active_alert *o;
+    for (size_t at = 0; (o = kap_table_match(&s->ts->table.pinned, kap_str_hash(id), &at));)
+        if (o != except && kap_str_eq(kap_state_id(o->state), id))
+            search_row(s, o);
+}
+
+/* Returns a suffix that is the same on all members, and for each outage. */
+static uint32_t make_suffix(struct kap_str topic, const struct kap_handler *h)
+{
+    const uint64_t place = kap_is_contact(h->id) ? 0 : kap_str_hash(topic);
+    return (uint32_t)(mix_hash(mix_hash(place, kap_str_hash(h->id)), h->destination.address) >> 32) | 1;
+}
+
+void kap_incident_key_choose(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_nflog_entry *r,
+                             const struct kap_handler *h)
+{
+    if (!h || !h->type->has_account_wide_keys || o->level == KAP_LEVEL_OK || kap_nflog_get_key(r).suffix ||
+        kap_nflog_may_be_open(r))
+        return;
+    struct search s = { .ts = ts, .own = r, .definition = get_definition(o, r) };
+    search_row(&s, o);
+    search_rows(&s, kap_state_id(o->state), o);
+    const uint32_t suffix = s.sharer           ? kap_nflog_get_key(s.sharer).suffix
+                            : s.is_plain_taken ? make_suffix(kap_sym_str(o->topic->name), h)
+                                               : 0;
+    if (suffix)
+        kap_nflog_set_key(r, (struct kap_incident_key){ .suffix = suffix });
+}
+
+bool kap_incident_key_is_taken(const struct kap_topics *ts, struct kap_str id, const struct kap_handler *h)
+{
+    struct search s = { .ts = ts };
+    if (h->type->has_account_wide_keys)
+        search_rows(&s, id, NULL);
+    return s.is_plain_taken;
+}
+
+struct kap_incident_key kap_incident_key_find(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
+{
+    struct kap_incident_key key = { 0 };
+    if (!ts || kap_event_is_group(ev))
+        return key;
+    const struct kap_notification_result n = { .handler = handler,
+                                               .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth) };
+    kap_lock(&ts->lock);
+    const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
+    const struct kap_nflog_entry *r = o ? kap_nflog_find_for_result(o, &n) : NULL;
+    if (o && !r) /* A stand-in sends under the name of its entry. */
+        r = kap_nflog_find_latest(o, handler);
+    if (r)
+        key = kap_nflog_get_key(r);
+    kap_unlock(&ts->lock);
+    struct kap_handler *h = !r && ev->level == KAP_LEVEL_OK ? kap_topics_find_handler(ts, ev->topic, handler) : NULL;
+    if (h)
+        key = (struct kap_incident_key){ make_suffix(ev->topic, h), .has_plain_too = true };
+    kap_handler_unref(h);
+    return key;
+}
