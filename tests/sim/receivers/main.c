@@ -139,7 +139,7 @@ static struct fault choose_fault(struct kap_random *r, const struct site_options
         return f;
     }
     do
-        f.target = choose_below(r, RECEIVERS);
+        f.target = choose_below(r, options->receivers >> TEAMS ? RECEIVERS : TEAMS);
     while (!(options->receivers >> f.target & 1));
     do /* Without reminders, a refusal is final until somebody corrects its cause. */
         f.kind = choose_below(r, FAILURES);
@@ -177,12 +177,13 @@ static void play_action(struct site *s, struct kap_random *r, enum alert alert)
     }
 }
 
-/* Plays up to three minutes in steps of 100 ms. Each run uses only some of the alerts, so that these change often. */
-static void play_random_run(struct kap_random *r)
+/* Plays up to three minutes in steps of 100 ms. Each run uses only some of the alerts, so that these change often.
+ * `options` has the choices that are not random, among them the receiver TEAMS. */
+static void play_run(struct kap_random *r, struct site_options options)
 {
     static const int sizes[] = { 1, 2, 3, 3 };
-    struct site_options options = { .nmembers = sizes[choose_below(r, KAP_COUNT(sizes))] };
-    options.receivers = 1 + (unsigned)choose_below(r, ALL_RECEIVERS);
+    options.nmembers = sizes[choose_below(r, KAP_COUNT(sizes))];
+    options.receivers |= 1 + (unsigned)choose_below(r, (1 << TEAMS) - 1);
     options.has_reminders = choose_below(r, 3) == 0;
     const int nsteps = 300 + choose_below(r, 1500), nfaults = 1 + choose_below(r, FAULTS_MAX);
     const int first_alert = choose_below(r, ALERTS), nalerts = 1 + choose_below(r, ALERTS);
@@ -206,9 +207,59 @@ static void play_random_run(struct kap_random *r)
     judge_site(s);
 }
 
+static void play_random_run(struct kap_random *r)
+{
+    play_run(r, (struct site_options){ 0 });
+}
+
+static void play_run_with_teams(struct kap_random *r)
+{
+    play_run(r, (struct site_options){ .receivers = 1 << TEAMS });
+}
+
 TEST(random_runs)
 {
     for_seeds(100, play_random_run);
+}
+
+TEST(random_runs_with_teams)
+{
+    for_seeds(30, play_run_with_teams);
+}
+
+static void play_seed(uint64_t seed, struct site_options options)
+{
+    struct kap_random r;
+    kap_random_seed(&r, seed);
+    play_run(&r, options);
+}
+
+/* One side has sent the alert, and the other's recovery was refused. */
+TEST(a_recovery_that_was_refused_before_a_merge_is_sent_again)
+{
+    play_seed(6170, (struct site_options){ 0 });
+}
+
+/* The first team's recovery is still being retried, the row of a recovery is gone, and one side has closed an incident
+ * that the other regards as open. */
+TEST(each_team_has_its_alert_after_retries_and_merges)
+{
+    static const uint64_t seeds[] = { 436, 1293, 1595 };
+    for (size_t i = 0; i < KAP_COUNT(seeds); i++)
+        play_seed(seeds[i], (struct site_options){ .receivers = 1 << TEAMS });
+}
+
+/* The attempts are aborted in a partition with the first seed, and get 503 with the second. */
+TEST(attempts_that_reach_nobody_do_not_lengthen_the_pause_of_a_burst)
+{
+    play_seed(6170, (struct site_options){ .combines_messages = true });
+    play_seed(90, (struct site_options){ .combines_messages = true });
+}
+
+/* An unplugged leader delivers "resolved" after the other side has reported a further alert of the group. */
+TEST(an_old_message_does_not_leave_a_group_resolved_after_a_merge)
+{
+    play_seed(7253, (struct site_options){ 0 });
 }
 
 int main(int argc, char **argv)

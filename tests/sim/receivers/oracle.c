@@ -126,6 +126,17 @@ static void check_incident(struct oracle *o, enum receiver r, struct kap_row_nam
         note_wrong_receiver(o, r, row, "pages for an acknowledged alert");
 }
 
+/* An empty `topic` means that the team gets the alerts of all topics. */
+static void check_team(struct oracle *o, const char *team, struct kap_str topic, struct kap_str id)
+{
+    const struct status status = combine_statuses(o, topic, id);
+    const bool has_paged = receivers_has_paged_team(&o->site->receivers, team, id);
+    if (status.is_unanswered && !has_paged)
+        note_wrong_receiver(o, TEAMS, (struct kap_row_name){ kap_str(team), id }, "has not paged for an open alert");
+    else if (status.level == KAP_LEVEL_OK && has_paged)
+        note_wrong_receiver(o, TEAMS, (struct kap_row_name){ kap_str(team), id }, "keeps an ended alert");
+}
+
 /* An acknowledged alert is muted, so its messages may have any level. */
 static void check_messages(struct oracle *o, enum receiver r, enum alert a)
 {
@@ -185,6 +196,8 @@ static void check_site(struct oracle *o)
         check_messages(o, WEBHOOK, a);
         check_group_status(o, a);
         check_phones(o, id);
+        check_team(o, "noc", KAP_STR(""), id);
+        check_team(o, o->site->sources[a].row.topic.p, o->site->sources[a].row.topic, id);
     }
     for (int t = 0; t < TOPICS; t++)
         check_incident(o, GROUP_PAGER, (struct kap_row_name){ kap_str(topic_names[t]), KAP_STR("") });

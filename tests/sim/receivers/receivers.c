@@ -9,11 +9,11 @@
 
 #define RATE_LIMIT_NS (2 * KAP_S)
 
-const char *const receiver_names[RECEIVERS] = { "pager", "group-pager", "chat", "webhook", "phone" };
+const char *const receiver_names[RECEIVERS] = { "pager", "group-pager", "chat", "webhook", "phone", "teams" };
 
 void receivers_init(struct receivers *all, struct sim *sim)
 {
-    *all = (struct receivers){ .sim = sim, .shown = kap_map_new() };
+    *all = (struct receivers){ .sim = sim, .shown = kap_map_new(), .aliases = kap_map_new() };
 }
 
 void receivers_done(struct receivers *all)
@@ -22,6 +22,9 @@ void receivers_done(struct receivers *all)
     for (size_t i = 0; kap_map_next(all->shown, &i, NULL, &shown);)
         kap_free(shown);
     kap_map_free(all->shown);
+    for (size_t i = 0; kap_map_next(all->aliases, &i, NULL, &shown);)
+        kap_free(shown);
+    kap_map_free(all->aliases);
 }
 
 static char *make_key(enum receiver r, struct kap_str place, struct kap_str id)
@@ -61,6 +64,32 @@ static void update_incident(struct receivers *all, enum receiver r, const struct
         show_level(all, r, place, id, KAP_LEVEL_CRITICAL)->is_acknowledged = true;
 }
 
+#define TEAMS_URL "http://teams.invalid/alerts"
+
+static void update_alias(struct receivers *all, const struct request *rq, const json_t *body)
+{
+    const struct kap_str alias = kap_json_get_str(body, "alias");
+    const struct kap_str team = kap_json_get_str(json_array_get(json_object_get(body, "responders"), 0), "name");
+    sim_trace(all->sim, "    teams gets %s %.*s %.*s", rq->url.p, KAP_STR_ARG(alias), KAP_STR_ARG(team));
+    if (alias.n == 0) {
+        const char *closed = rq->url.p + strlen(TEAMS_URL "/");
+        kap_free(kap_map_del(all->aliases, kap_strn(closed, strcspn(closed, "/"))));
+    } else if (!kap_map_get(all->aliases, alias)) {
+        (void)kap_map_put(all->aliases, alias,
+                          kap_asprintf("%.*s %.*s", KAP_STR_ARG(team), KAP_STR_ARG(rq->events[0]->id)));
+    }
+}
+
+bool receivers_has_paged_team(const struct receivers *all, const char *team, struct kap_str id)
+{
+    KAP_AUTO_FREE char *wanted = kap_asprintf("%s %.*s", team, KAP_STR_ARG(id));
+    void *page;
+    for (size_t i = 0; kap_map_next(all->aliases, &i, NULL, &page);)
+        if (strcmp(page, wanted) == 0)
+            return true;
+    return false;
+}
+
 static void update_group(struct receivers *all, const struct kap_event *group, const json_t *body)
 {
     const bool is_firing = kap_str_is(kap_json_get_str(body, "status"), "firing");
@@ -93,6 +122,8 @@ static void take_request(struct receivers *all, enum receiver r, const struct re
         update_group(all, rq->events[0], body);
     else if (r == PHONE)
         read_sms(all, rq);
+    else if (r == TEAMS)
+        update_alias(all, rq, body);
     for (size_t i = 0; i < rq->nevents && r == CHAT; i++)
         show_level(all, CHAT, rq->events[i]->topic, rq->events[i]->id, rq->events[i]->level);
 }
@@ -101,6 +132,8 @@ static enum receiver find_receiver(const struct request *rq, const json_t *body)
 {
     if (kap_str_has_prefix(rq->url, KAP_STR("http://pager.")))
         return kap_str_is(kap_json_get_str(body, "routing_key"), "single") ? PAGER : GROUP_PAGER;
+    if (kap_str_has_prefix(rq->url, KAP_STR(TEAMS_URL)))
+        return TEAMS;
     if (kap_str_has_prefix(rq->url, KAP_STR("http://chat.")))
         return CHAT;
     return kap_str_has_prefix(rq->url, KAP_STR("http://phone.")) ? PHONE : WEBHOOK;

@@ -15,6 +15,9 @@ enum receiver {
     WEBHOOK,
     /* Each person remembers the latest SMS about an event ID. */
     PHONE,
+    /* Jira Service Management has one alert for an alias, and pages only the team of the request that opens it. Each
+     * topic has a handler for the team of its name, and one for the team "noc". */
+    TEAMS,
     RECEIVERS
 };
 extern const char *const receiver_names[RECEIVERS];
@@ -41,6 +44,8 @@ struct receivers {
     struct sim *sim;
     /* Maps the keys of receivers_get_shown() to struct shown. */
     struct kap_map *shown;
+    /* Maps the alias of each open alert of TEAMS to "TEAM ID", an allocated string. */
+    struct kap_map *aliases;
     /* The percentage of requests that meet each failure. Overlapping faults add to it. */
     int failing_percent[RECEIVERS][FAILURES];
     /* The times of each receiver's latest refusal, and of the latest request that it has taken. */
@@ -59,5 +64,7 @@ int receivers_handle_request(struct receivers *all, int member, const struct req
 /* Returns what a receiver shows. `place` is the topic, the person's number for PHONE, and empty for PAGER. `id` is the
  * event ID, or empty for the group as a whole. */
 struct shown receivers_get_shown(const struct receivers *all, enum receiver r, struct kap_str place, struct kap_str id);
+/* Returns whether TEAMS has an open alert with this event ID that has paged the team. */
+bool receivers_has_paged_team(const struct receivers *all, const char *team, struct kap_str id);
 
 #endif

@@ -18,36 +18,41 @@ const char *const topic_names[TOPICS] = { "db", "web" };
 /* --- Definitions --- */
 
 /* Returns the configuration of all members, which lasts as long as the program. */
-static const struct kap_config *get_config(void)
+static const struct kap_config *get_config(bool combines_messages)
 {
-    static const char *const env[] = { "KAPACITOR_HOSTNAME=member",
-                                       "KAPACITOR_PAGERDUTY2_ENABLED=true",
-                                       "KAPACITOR_PAGERDUTY2_URL=http://pager.invalid/",
-                                       "KAPACITOR_PAGERDUTY2_ROUTING_KEY=single",
-                                       "KAPACITOR_SLACK_0_ENABLED=true",
-                                       "KAPACITOR_SLACK_0_URL=http://chat.invalid/",
-                                       /* The pauses of a storm would delay recoveries for minutes. */
-                                       "KAPACITOR_ALERT_SINGLE_MESSAGES=0",
-                                       "KAPACITOR_TWILIO_ENABLED=true",
-                                       "KAPACITOR_TWILIO_URL=http://phone.invalid",
-                                       "KAPACITOR_TWILIO_ACCOUNT_SID=AC1",
-                                       "KAPACITOR_TWILIO_AUTH_TOKEN=secret-token",
-                                       "KAPACITOR_TWILIO_FROM=+12025550100",
-                                       NULL };
-    static struct kap_config *config;
+    const char *const env[] = { combines_messages ? "KAPACITOR_ALERT_SINGLE_MESSAGES=3"
+                                                  : "KAPACITOR_ALERT_SINGLE_MESSAGES=0",
+                                "KAPACITOR_HOSTNAME=member",
+                                "KAPACITOR_PAGERDUTY2_ENABLED=true",
+                                "KAPACITOR_PAGERDUTY2_URL=http://pager.invalid/",
+                                "KAPACITOR_PAGERDUTY2_ROUTING_KEY=single",
+                                "KAPACITOR_JSM_ENABLED=true",
+                                "KAPACITOR_JSM_API_KEY=secret-key",
+                                "KAPACITOR_JSM_URL=http://teams.invalid/alerts",
+                                "KAPACITOR_SLACK_0_ENABLED=true",
+                                "KAPACITOR_SLACK_0_URL=http://chat.invalid/",
+                                "KAPACITOR_TWILIO_ENABLED=true",
+                                "KAPACITOR_TWILIO_URL=http://phone.invalid",
+                                "KAPACITOR_TWILIO_ACCOUNT_SID=AC1",
+                                "KAPACITOR_TWILIO_AUTH_TOKEN=secret-token",
+                                "KAPACITOR_TWILIO_FROM=+12025550100",
+                                NULL };
+    static struct kap_config *configs[2];
+    struct kap_config **config = &configs[combines_messages];
     const struct kap_config_args args = { .path = "/dev/null", .env = env, .handlers = kap_handler_types };
     struct kap_error err;
-    if (!config && kap_config_load(&args, &config, &err) != KAP_OK)
+    if (!*config && kap_config_load(&args, config, &err) != KAP_OK)
         kap_abort("%s", err.msg);
-    return config;
+    return *config;
 }
 
 static json_t *describe_handler(const struct site *s, enum receiver r, const char *topic)
 {
-    static const char *const kinds[RECEIVERS] = { "pagerduty2", "pagerduty2", "slack", "post", "oncall" };
+    static const char *const kinds[RECEIVERS] = { "pagerduty2", "pagerduty2", "slack", "post", "oncall", "jsm" };
     json_t *options = r == GROUP_PAGER ? json_pack("{s:s}", "routing-key", topic)
                       : r == WEBHOOK ? json_pack("{s:s, s:s}", "url", "http://hook.invalid/", "format", "alertmanager")
                       : r == PHONE   ? json_pack("{s:s}", "schedule", topic)
+                      : r == TEAMS   ? json_pack("{s:[s]}", "teams-list", topic)
                                      : json_object();
     json_t *handler = json_pack("{s:s, s:s, s:o}", "id", receiver_names[r], "kind", kinds[r], "options", options);
     if (r == GROUP_PAGER || r == WEBHOOK)
@@ -59,6 +64,16 @@ static json_t *describe_handler(const struct site *s, enum receiver r, const cha
     return handler;
 }
 
+static void declare_handler(struct kap_topics *topics, const char *topic, json_t *handler)
+{
+    struct kap_handler_spec spec;
+    struct kap_error err;
+    if (kap_handler_spec_read(handler, topic, &spec, &err) != KAP_OK ||
+        kap_topics_put_handler(topics, &spec, &err) != KAP_OK)
+        kap_abort("%s", err.msg);
+    kap_handler_spec_done(&spec);
+}
+
 static void declare_handlers(const struct site *s, struct kap_topics *topics)
 {
     for (int t = 0; t < TOPICS; t++)
@@ -66,12 +81,12 @@ static void declare_handlers(const struct site *s, struct kap_topics *topics)
             if (!(s->options.receivers >> r & 1))
                 continue;
             json_auto_t *handler = describe_handler(s, r, topic_names[t]);
-            struct kap_handler_spec spec;
-            struct kap_error err;
-            if (kap_handler_spec_read(handler, topic_names[t], &spec, &err) != KAP_OK ||
-                kap_topics_put_handler(topics, &spec, &err) != KAP_OK)
-                kap_abort("%s", err.msg);
-            kap_handler_spec_done(&spec);
+            declare_handler(topics, topic_names[t], handler);
+            if (r != TEAMS)
+                continue;
+            json_auto_t *second = describe_handler(s, r, "noc");
+            json_object_set_new(second, "id", json_string("teams-noc"));
+            declare_handler(topics, topic_names[t], second);
         }
 }
 
@@ -177,7 +192,7 @@ static void start_member(struct member *m)
     struct site *s = m->site;
     m->process = process_new(&(struct process_options){ .node = m->node,
                                                         .disk = m->disk,
-                                                        .config = get_config(),
+                                                        .config = get_config(s->options.combines_messages),
                                                         .network = { s->sim, m, is_connected, send_request } });
     m->nstarts++;
     struct kap_alerts *alerts = process_get_alerts(m->process);

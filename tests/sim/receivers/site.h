@@ -87,6 +87,8 @@ struct site_options {
     /* Bits (1 << receiver) of the receivers in use. */
     unsigned receivers;
     bool has_reminders;
+    /* Chats and phones get combined messages, whose pauses may be longer than the oracle waits. */
+    bool combines_messages;
 };
 
 struct site {
