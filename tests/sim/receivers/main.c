@@ -249,6 +249,12 @@ TEST(each_team_has_its_alert_after_retries_and_merges)
         play_seed(seeds[i], (struct site_options){ .receivers = 1 << TEAMS });
 }
 
+/* A member that has just started takes the lead, and defers one open alert of a group whose other alert ends. */
+TEST(a_deferred_alert_keeps_its_group_firing)
+{
+    play_seed(1265, (struct site_options){ .receivers = 1 << TEAMS });
+}
+
 /* The attempts are aborted in a partition with the first seed, and get 503 with the second. */
 TEST(attempts_that_reach_nobody_do_not_lengthen_the_pause_of_a_burst)
 {

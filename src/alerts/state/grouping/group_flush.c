@@ -275,6 +275,17 @@ static void update_unlisted(const struct flush *f, bool sends)
     }
 }
 
+/* Returns whether the destination has an open alert that no message may list yet (absence.h). */
+static bool has_deferred_open_alert(const struct kap_due_group *g)
+{
+    for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
+        const struct kap_reconcile v = { .ts = g->ts, .alert = m->alert, .now_ns = g->now_ns };
+        if (m->alert->level != KAP_LEVEL_OK && m->entry->is_open && kap_absence_defers_row(&v))
+            return true;
+    }
+    return false;
+}
+
 bool kap_group_flush(const struct kap_due_group *g)
 {
     const bool repeats = is_to_be_repeated(g);
@@ -287,6 +298,8 @@ bool kap_group_flush(const struct kap_due_group *g)
                        .is_on = g->h && kap_handler_is_in_hours(g->h, g->now_ns) };
     for (size_t i = 0; i < g->n; i++)
         assign_role(&f, i);
+    if (!f.is_pinned && !count_open_alerts(&f) && has_deferred_open_alert(g))
+        return false; /* The message would resolve the group, so the recoveries wait for the next one. */
     const bool sends = needs_message(&f, repeats);
     update_unlisted(&f, sends);
     if (sends)

@@ -389,7 +389,7 @@ void kap_groups_index_open_incidents(struct kap_reconcile *v)
     struct kap_active_alert *o = v->alert;
     for (size_t i = 0; i < o->nflog_count && o->level != KAP_LEVEL_OK; i++) {
         const struct kap_group_member m = { o, &o->nflog[i] };
-        if (m.entry->is_open && m.entry->destination.options && kap_nflog_is_grouped(o, m.entry))
+        if (m.entry->is_open && kap_nflog_is_grouped(o, m.entry))
             index_member(v->ts, &m, find_grouping_handler(o->topic, m.entry->handler));
     }
 }

@@ -40,8 +40,8 @@ void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h)
 void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o);
 /* Adds the row to the group of each grouping handler that matches it, and finds out whether it has news there. */
 void kap_groups_reconcile_row(struct kap_reconcile *v);
-/* Adds a row that is not reconciled yet to the groups in whose incidents it is open. Otherwise the end of their other
- * alerts would close these incidents. */
+/* Adds a row that is not reconciled yet to the groups whose destinations have it as open. Otherwise the end of their
+ * other alerts would resolve these groups. */
 void kap_groups_index_open_incidents(struct kap_reconcile *v);
 /* Returns the wall-clock time at which the first group is due, or INT64_MAX if there is no group. */
 int64_t kap_groups_get_deadline(const struct kap_topics *ts);
