@@ -384,12 +384,14 @@ static void on_delivery_ended(void *ctx, const struct kap_replog_event *e, struc
         delete_outdated_letters(ctx, e, handler);
     if (note_group_result(ctx, e, handler, results[verdict], wall_ns))
         return;
-    alerts_note_result(ctx, &(struct kap_notification_result){ { e->topic, e->id },
-                                                               handler,
-                                                               kap_notification_tag(e->time_ns, level, e->nth),
-                                                               level,
-                                                               results[verdict],
-                                                               wall_ns });
+    alerts_note_result(ctx, &(struct kap_notification_result){
+                                { e->topic, e->id },
+                                handler,
+                                kap_notification_tag(e->time_ns, level, e->nth),
+                                level,
+                                results[verdict],
+                                wall_ns,
+                                .has_successor = kap_replog_has_pending_for(a->replog, e->topic, e->id, handler) });
 }
 
 /* Returns which undelivered events of an ID a handler still gets when there is a newer one. */

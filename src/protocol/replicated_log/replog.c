@@ -195,6 +195,16 @@ bool kap_replog_has_pending(const struct kap_replog *replog, struct kap_str topi
     return aq && aq->queues;
 }
 
+bool kap_replog_has_pending_for(const struct kap_replog *replog, struct kap_str topic, struct kap_str id,
+                                struct kap_str handler)
+{
+    const struct alert_queue *aq = alert_queue_find(replog, topic, id);
+    for (uint32_t i = 0; aq && aq->queues && i < aq->queues->n; i++)
+        if (aq->queues->v[i].first && kap_str_is(handler, aq->queues->v[i].handler))
+            return true;
+    return false;
+}
+
 void kap_replog_store_state(struct kap_replog *replog, struct kap_str topic, struct kap_str id)
 {
     alert_queue_mark_dirty(replog, alert_queue_get(replog, topic, id));

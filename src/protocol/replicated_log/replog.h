@@ -431,6 +431,9 @@ bool kap_replog_may_decide(const struct kap_replog *replog);
 bool kap_replog_is_replicated(const struct kap_replog *replog);
 /* Returns whether the alert has deliveries that have not ended. */
 bool kap_replog_has_pending(const struct kap_replog *replog, struct kap_str topic, struct kap_str id);
+/* Returns whether one of them is for this handler. */
+bool kap_replog_has_pending_for(const struct kap_replog *replog, struct kap_str topic, struct kap_str id,
+                                struct kap_str handler);
 /* Schedules the state of an alert for the next write to disk. */
 void kap_replog_store_state(struct kap_replog *replog, struct kap_str topic, struct kap_str id);
 /* Processes a message from another member. Messages from members that are not listed are ignored. */

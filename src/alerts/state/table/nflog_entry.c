@@ -296,8 +296,11 @@ bool kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notif
     }
     if (n->result == KAP_RESULT_SENT)
         note_success(entry, n);
-    /* After a merge or a change of the handler's address, a notification may succeed that the entry does not expect. */
-    const bool is_unexpected = n->result == KAP_RESULT_SENT && !kap_nflog_is_pending(entry) && n->level != entry->level;
+    /* A result may come that the entry does not expect: after a merge or a change of the handler's address, or because
+     * events of different series have equal tags. Only the last one shows which level the destination has. */
+    const bool is_final = n->result != KAP_RESULT_RETRYING && !n->has_successor && !kap_nflog_is_pending(entry);
+    const bool is_unexpected = is_final && entry->confirmed_level != entry->level &&
+                               (n->result == KAP_RESULT_SENT || entry->result == KAP_RESULT_SENT);
     entry->is_uncertain |= is_unexpected;
     if (entry->tag != n->tag || !kap_nflog_is_pending(entry))
         return is_unexpected;

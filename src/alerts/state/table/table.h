@@ -135,6 +135,8 @@ struct kap_notification_result {
     /* If the alert was part of a grouped message, the address of that group (groups.c). It is 0 otherwise, or if it is
      * unknown. */
     uint64_t group;
+    /* Another delivery of the row to this handler has yet to end. */
+    bool has_successor;
 };
 /* Records a result in the row's notification log. Every member calls it when a delivery has ended, and the leader also
  * after a failed attempt. Returns true if the list of alerts shows another result now. For a failed attempt the driver
