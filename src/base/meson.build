@@ -37,6 +37,7 @@ sources += files(
     'network/cert_authorities.c',
     'network/cidr.c',
     'network/http.c',
+    'network/socket_owner.c',
     'network/url.c',
     'numbers/charconv.cc',
     'numbers/number.c',

@@ -104,6 +104,7 @@ static void on_cluster_id_changed(void *ctx, struct kap_str cluster_id)
     memcpy(id, cluster_id.p, KAP_UUID_LEN);
     id[KAP_UUID_LEN] = '\0';
     struct kap_error err;
+    kap_cluster_remember_members(c);
     if (kap_identity_set_cluster_id(c->opts.data_dir, c->opts.identity, id, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "cluster", "the cluster ID could not be kept", kap_kv_s("err", err.msg));
     kap_lock(&c->lock);
@@ -156,14 +157,10 @@ void kap_cluster_note_tasks_disabled(struct kap_cluster *c)
     kap_loop_post(c->opts.loop, on_tasks_disabled, c);
 }
 
-/* Returns true if another cluster may add this server. That needs a join token, by which an admin of this server
- * permits it, if the server has an admin or a shared secret. */
-static bool permits_add(void *ctx, const struct kap_join_parties *join, struct kap_str proof)
+static bool has_admin(void *ctx)
 {
     const struct kap_cluster *c = ctx;
-    const struct kap_config_cluster *cluster = kap_config_section(c->opts.config, "cluster");
-    return (!c->io.has_admin(c->io.ctx) && cluster->shared_secret.n == 0) ||
-           kap_join_tokens_redeem(c->join_tokens, join, proof);
+    return c->io.has_admin(c->io.ctx);
 }
 
 static void log_member_warning(void *ctx, const char *text, struct kap_str member)
@@ -652,7 +649,8 @@ static void open_members(struct kap_cluster *c)
         config.self.key = kap_tls_key(c->tls);
     struct kap_members_io io = { .call = send_member_call,
                                  .reply = send_member_reply,
-                                 .permits_add = permits_add,
+                                 .permits_add = kap_cluster_permits_add,
+                                 .has_admin = has_admin,
                                  .get_caller_ip = get_caller_ip,
                                  .finished = kap_cluster_command_finished,
                                  .set_cluster_id = on_cluster_id_changed,
@@ -684,6 +682,7 @@ enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const st
     *ret = c; /* The caller closes and frees it, even if a later step fails. */
     c->opts = *opts;
     c->io = *io;
+    c->created_ns = kap_clock_mono(opts->clock);
     c->check_entry_at_ns = INT64_MAX;
     kap_mutex_init(&c->lock, "membership/cluster");
     kap_cond_init(&c->finished);

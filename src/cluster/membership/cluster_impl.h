@@ -118,6 +118,8 @@ struct kap_cluster {
     /* Whether this member has lost definitions, and whether it has lost its key or ID (cluster_recovery.c). */
     bool is_incomplete, has_lost_identity;
     struct kap_cluster_former former;
+    /* When this server started, by the monotonic clock. */
+    int64_t created_ns;
     /* The readiness was KAP_CLUSTER_WORKS at the previous update. */
     bool was_working;
     /* Until this time, readiness waits for the definitions of all members. INT64_MAX until one member has been found to
@@ -223,6 +225,12 @@ void kap_cluster_await_definitions(struct kap_cluster *c);
 void kap_cluster_note_expected_as_member(void *cluster, const char *caller_ip);
 /* Returns true if the catalog has anything besides members and gossip keys. */
 bool kap_cluster_has_definitions(const struct kap_cluster *c);
+
+/* --- cluster_consent.c --- */
+/* Implements `permits_add` of struct kap_members_io. */
+bool kap_cluster_permits_add(void *cluster, const struct kap_join_parties *join, struct kap_str proof, uint64_t call);
+/* Records the other members as former ones. Call it when the cluster ID changes, before the member list does. */
+void kap_cluster_remember_members(const struct kap_cluster *c);
 /* --- cluster_removal.c --- */
 /* Loads the stored state. Call it once the member list is loaded. */
 void kap_cluster_load_removal(struct kap_cluster *c);

@@ -12,6 +12,8 @@
 #include "base/network/address.h"
 #include "base/time/duration.h"
 #include "cluster/membership/http_client.h"
+#include "config/definitions/users.h"
+#include "protocol/catalog/outline.h"
 
 #include <jansson.h>
 
@@ -30,6 +32,8 @@ static uint64_t hash_definition(const struct kap_catalog_entry *e, bool with_sta
                                                   "reloading", "spread",   "versions",     "file" };
     if (e->kind == KAP_CATALOG_USER && e->id.n && e->id.p[0] == '_')
         return 0; /* These are tokens and sessions, which have random names. */
+    if (e->kind == KAP_CATALOG_USER && kap_str_is(e->id, KAP_ANONYMOUS) && kap_catalog_is_provisional(e))
+        return 0;
     json_auto_t *json = json_loadb(e->blob.p ? e->blob.p : "", e->blob.n, JSON_DECODE_ANY, NULL);
     if (!json)
         return kap_str_hash(e->blob) | 1;
@@ -49,6 +53,11 @@ static uint64_t hash_for_join(void *ctx, const struct kap_catalog_entry *e)
 {
     (void)ctx;
     return hash_definition(e, false);
+}
+
+bool kap_cluster_has_definitions(const struct kap_cluster *c)
+{
+    return !kap_outline_is_empty(c->catalog, &(struct kap_outline_hasher){ hash_for_join });
 }
 
 bool kap_cluster_is_same_definition(const struct kap_catalog_entry *a, const struct kap_catalog_entry *b)

@@ -33,11 +33,6 @@
     "this server has no tasks or handlers, but %s calls it as a member of its cluster: if this machine was " \
     "installed again, run 'kapacitor member add %s' on one of that cluster's members"
 
-bool kap_cluster_has_definitions(const struct kap_cluster *c)
-{
-    return !kap_outline_is_empty(c->catalog, &(struct kap_outline_hasher){ 0 });
-}
-
 /* Returns true if this member can be assumed to have the cluster's definitions. Agreeing with one member is not enough,
  * because two that were added at the same time may agree before either has them. So it waits up to ALL_AGREE_NS to
  * agree with all running members. If all others are gone, any definitions of its own suffice. */

@@ -96,7 +96,8 @@ struct change {
     enum kap_definition_kind kind;
     struct kap_str id, json;
     /* `is_configuration` is set if the definition comes from the server's own files. With [cluster] join it is then
-     * provisional: the cluster's version replaces it. `is_drop` is set for a deletion. */
+     * provisional: the cluster's version replaces it. So is `anonymous`, which a server must not bring into a cluster.
+     * `is_drop` is set for a deletion. */
     bool is_drop, is_configuration;
     struct kap_error *err;
     enum kap_status status;
@@ -158,7 +159,8 @@ static void change_on_loop(void *arg)
     enum kap_status status;
     if (c->is_drop)
         status = kap_catalog_drop(catalog, kind, c->id, c->token, c->err);
-    else if (c->is_configuration && kap_cluster_has_join(d->cluster))
+    else if (c->is_configuration &&
+             (kap_cluster_has_join(d->cluster) || (kind == KAP_CATALOG_USER && kap_str_is(c->id, KAP_ANONYMOUS))))
         status = kap_catalog_put_provisional(catalog, kind, c->id, c->json, c->token, c->err);
     else
         status = kap_catalog_put(catalog, kind, c->id, c->json, c->token, c->err);

@@ -5,6 +5,7 @@ sources += files(
     'cluster_catalog.c',
     'cluster_clock.c',
     'cluster_conditions.c',
+    'cluster_consent.c',
     'cluster_gossip.c',
     'cluster_join.c',
     'cluster_readiness.c',
@@ -14,6 +15,5 @@ sources += files(
     'definitions.c',
     'http_client.c',
     'member_file.c',
-    'open_port.c',
     'peers.c',
 )

@@ -179,8 +179,6 @@ struct kap_rpc_net {
     int handles;
     /* The port that the listener is bound to. */
     int port;
-    /* Only this machine can reach the listener. */
-    bool is_on_loopback;
     char read_buffer[KAP_RPC_READ_BYTES];
     struct kap_rpc_net_stats stats;
 };

@@ -7,6 +7,7 @@
 #include "net/rpc/impl.h"
 
 #include "base/network/address.h"
+#include "base/network/socket_owner.h"
 #include "base/logging/log.h"
 #include "base/numbers/random.h"
 #include "base/daemon/timeouts.h"
@@ -209,8 +210,6 @@ static enum kap_status listen_at(struct kap_rpc_net *net, const char *address, s
         return kap_fail(err, KAP_EIO, "cannot listen on rpc address %s: %s", address, uv_strerror(code));
     int n = sizeof at;
     uv_tcp_getsockname(&net->listener, (struct sockaddr *)&at, &n);
-    const struct kap_swim_addr bound = kap_gossip_addr_from_sockaddr((struct sockaddr *)&at);
-    net->is_on_loopback = kap_gossip_addr_is_loopback(&bound);
     net->port = ntohs(at.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&at)->sin6_port
                                                : ((struct sockaddr_in *)&at)->sin_port);
     return KAP_OK;
@@ -279,11 +278,6 @@ void kap_rpc_net_close(struct kap_rpc_net *net)
 int kap_rpc_net_port(const struct kap_rpc_net *net)
 {
     return net->port;
-}
-
-bool kap_rpc_net_is_on_loopback(const struct kap_rpc_net *net)
-{
-    return net->is_on_loopback;
 }
 
 /* --- Settings, messages and calls --- */
@@ -389,6 +383,13 @@ struct kap_str kap_rpc_net_caller_ip(const struct kap_rpc_net *net, uint64_t cal
     const struct inbound *in = kap_map_get(net->inbound, kap_rpc_number_key(&call));
     return in && !in->conn->is_outgoing && strcmp(in->conn->address, "?") != 0 ? kap_str(in->conn->address)
                                                                                : KAP_STR("");
+}
+
+bool kap_rpc_net_is_caller_owner(const struct kap_rpc_net *net, uint64_t call)
+{
+    const struct inbound *in = kap_map_get(net->inbound, kap_rpc_number_key(&call));
+    uv_os_fd_t fd;
+    return in && uv_fileno((const uv_handle_t *)&in->conn->tcp, &fd) == 0 && kap_socket_is_from_owner(fd);
 }
 
 struct kap_str kap_rpc_net_caller_key(const struct kap_rpc_net *net, uint64_t call)

@@ -80,8 +80,6 @@ enum kap_status kap_rpc_net_new(const struct kap_rpc_net_config *config, const s
  * handles. */
 void kap_rpc_net_close(struct kap_rpc_net *net);
 int kap_rpc_net_port(const struct kap_rpc_net *net); /* Returns the port that the service listens on. */
-/* Returns whether the service listens only on a loopback address. Any thread may call it. */
-bool kap_rpc_net_is_on_loopback(const struct kap_rpc_net *net);
 /* Sets the cluster ID in our hello, and sends the hello again on all open connections. */
 void kap_rpc_net_set_cluster_id(struct kap_rpc_net *net, struct kap_str cluster_id);
 
@@ -150,6 +148,8 @@ void kap_rpc_net_call_address(struct kap_rpc_net *net, struct kap_str address, s
 /* Returns the IP address that a received request came from. Returns "" if it is not known, if we dialled the
  * connection, or if the request has ended. */
 struct kap_str kap_rpc_net_caller_ip(const struct kap_rpc_net *net, uint64_t call);
+/* Returns whether a received request comes from the owner of this server (base/network/socket_owner.h). */
+bool kap_rpc_net_is_caller_owner(const struct kap_rpc_net *net, uint64_t call);
 /* Returns the public key of the sender of a received request. It is empty with a CA or plain text, or if the request
  * has ended. */
 struct kap_str kap_rpc_net_caller_key(const struct kap_rpc_net *net, uint64_t call);

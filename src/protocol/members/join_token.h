@@ -1,5 +1,5 @@
-/* Join tokens, by which an admin permits that a server is added to a cluster. A server that has an admin can be added
- * only with a join token, which the admin creates on that server. A token is valid for an hour, and only for the first
+/* Join tokens, by which an admin permits that a server is added to a cluster. A server that is in use can be added
+ * only with a join token, which its admin or owner creates there. A token is valid for an hour, and only for the first
  * cluster that uses it.
  *
  * The token itself is never sent. The adding member sends a proof, which is an HMAC of both public keys and the cluster

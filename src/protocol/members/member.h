@@ -94,9 +94,12 @@ struct kap_members_io {
     /* Reports a warning about a member, for the server's log. */
     void (*notice)(void *ctx, const char *text, struct kap_str member);
     void *ctx;
-    /* Returns true if this server permits another cluster to add it. `proof` is the caller's proof of a join token, and
-     * may be empty. If the function is NULL, every add is permitted unless there is a shared secret. */
-    bool (*permits_add)(void *ctx, const struct kap_join_parties *join, struct kap_str proof);
+    /* Returns true if this server permits the caller of `call` to add it to its cluster. `proof` is the caller's proof
+     * of a join token, and may be empty. If the function is NULL, every add is permitted unless there is a shared
+     * secret. */
+    bool (*permits_add)(void *ctx, const struct kap_join_parties *join, struct kap_str proof, uint64_t call);
+    /* Returns true if this server has an admin. An address in [cluster] join is then no proof. May be NULL. */
+    bool (*has_admin)(void *ctx);
     /* Returns true if the member is known not to run. May be NULL. */
     bool (*is_gone)(void *ctx, const char *member);
     /* Reports a normal event, for the server's log. May be NULL. */
@@ -159,7 +162,7 @@ void kap_members_get_order(const struct kap_members *m, size_t ret[KAP_MEMBERS_M
  * Unless it is 0, `io.finished` reports the result with it, also for errors that are found at once. The server's key
  * must have `fingerprint`; if that is empty, the first key that responds is trusted. */
 void kap_members_add(struct kap_members *m, struct kap_str rpc_address, struct kap_str fingerprint, uint64_t token);
-/* Like kap_members_add(), for a server that has an admin. `join_token` was created on that server (join_token.h), and
+/* Like kap_members_add(), for a server that needs consent. `join_token` was created on that server (join_token.h), and
  * may be empty. */
 void kap_members_add_with_token(struct kap_members *m, struct kap_str rpc_address, struct kap_str fingerprint,
                                 struct kap_str join_token, uint64_t token);

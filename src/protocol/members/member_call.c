@@ -582,36 +582,39 @@ static bool is_mutual_add(const struct kap_members *m, struct kap_str from, stru
 
 /* Checks that the caller has the join token or shared secret that this server requires of an adder, if any. */
 static enum kap_status check_permission(const struct kap_members *m, const Kap__Rpc__MemberCall *call,
-                                        struct kap_str from, struct kap_str key, struct kap_error *err)
+                                        struct kap_str from, struct kap_str key, uint64_t call_id,
+                                        struct kap_error *err)
 {
     const struct kap_join_parties join = { kap_pb_str(call->cluster_id), m->self.key.n ? key : KAP_STR(""),
                                            m->self.key };
     const bool has_secret = members_join_secret(m).n > 0;
     if (members_join_permits_add(m, from, &join, kap_pb_str(call->consent)) ||
-        (m->io.permits_add ? m->io.permits_add(m->io.ctx, &join, kap_pb_str(call->consent)) : !has_secret))
+        (m->io.permits_add ? m->io.permits_add(m->io.ctx, &join, kap_pb_str(call->consent), call_id) : !has_secret))
         return KAP_OK;
     if (has_secret)
         return kap_fail(err, KAP_ESTATE,
                         "member %s (%.*s) has a [cluster] shared-secret: set the same one on the member that adds it, "
                         "or add it with a join token ('kapacitor member token' makes one there)",
                         m->self.id, KAP_STR_ARG(m->self.rpc_address));
-    return kap_fail(
-        err, KAP_ESTATE,
-        "member %s (%.*s) has an admin, who must consent: 'kapacitor member token' makes a join token there, "
-        "and 'kapacitor member add -token-file FILE %.*s' adds it with that; a token is good once and for "
-        "an hour",
-        m->self.id, KAP_STR_ARG(m->self.rpc_address), KAP_STR_ARG(m->self.rpc_address));
+    return kap_fail(err, KAP_ESTATE,
+                    "member %s (%.*s) %s must consent: 'kapacitor member token' makes a join token there, "
+                    "and 'kapacitor member add -token-file FILE %.*s' adds it with that; a token is good once and for "
+                    "an hour",
+                    m->self.id, KAP_STR_ARG(m->self.rpc_address),
+                    members_has_admin(m) ? "has an admin, who"
+                                         : "has definitions or has been running for an hour, so its owner",
+                    KAP_STR_ARG(m->self.rpc_address));
 }
 
 /* Checks that the caller may add this server. One that is alone requires permission, and one that is in a cluster
  * refuses other clusters. */
 static enum kap_status check_add(const struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
-                                 struct kap_str key, struct kap_error *err)
+                                 struct kap_str key, uint64_t call_id, struct kap_error *err)
 {
     if (!kap_uuid_valid(kap_pb_str(call->cluster_id)))
         return kap_fail(err, KAP_EINVAL, "the cluster ID is not a UUID");
     if (m->n == 1) /* A caller that claims our own cluster ID needs permission too. */
-        return check_permission(m, call, from, key, err);
+        return check_permission(m, call, from, key, call_id, err);
     if (is_our_cluster(m, call) || is_mutual_add(m, from, key))
         return KAP_OK;
     return kap_fail(
@@ -715,10 +718,10 @@ static bool is_caller_listed(const struct kap_members *m, const Kap__Rpc__Member
 
 /* Handles ADOPT: this server takes over the caller's cluster ID, member list and gossip keys. */
 static enum kap_status handle_adopt(struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
-                                    struct kap_str key, struct kap_error *err)
+                                    struct kap_str key, uint64_t call_id, struct kap_error *err)
 {
     char shown[KAP_FINGERPRINT_BYTES];
-    KAP_TRY(check_add(m, call, from, key, err));
+    KAP_TRY(check_add(m, call, from, key, call_id, err));
     if (is_our_cluster(m, call) && m->n > 1)
         return KAP_OK; /* The call is a repetition. */
     if (is_mutual_add(m, from, key) && strcmp(m->self.id, m->list[1].info.id) < 0)
@@ -814,7 +817,7 @@ void kap_members_handle_call(struct kap_members *m, struct kap_str from, struct 
     }
     switch (call->kind) {
     case KAP__RPC__MEMBER_CALL__KIND__PREPARE:
-        status = check_add(m, call, from, key, &err);
+        status = check_add(m, call, from, key, call_id, &err);
         if (status == KAP_OK) {
             m->was_prepared = true;
             find_caller(m, call, from, key, call_id);
@@ -830,7 +833,7 @@ void kap_members_handle_call(struct kap_members *m, struct kap_str from, struct 
         members_join_on_request(m, call, from, key, call_id);
         kap__rpc__member_call__free_unpacked(call, NULL);
         return;
-    case KAP__RPC__MEMBER_CALL__KIND__ADOPT: status = handle_adopt(m, call, from, key, &err); break;
+    case KAP__RPC__MEMBER_CALL__KIND__ADOPT: status = handle_adopt(m, call, from, key, call_id, &err); break;
     case KAP__RPC__MEMBER_CALL__KIND__REMOVED: status = handle_removed(m, call, from, key, &err); break;
     case KAP__RPC__MEMBER_CALL__KIND__REMOVE: status = handle_remove(m, call, from, key, &err); break;
     default: status = kap_fail(&err, KAP_EINVAL, "unknown call %d; is that member newer?", (int)call->kind); break;

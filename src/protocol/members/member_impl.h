@@ -269,4 +269,9 @@ void members_search_free(struct address_search *r);
  * are probably wrong and the operator has not set them with `advertise-address`. `info` must own its strings. */
 void members_use_address(struct kap_member_info *info, struct kap_str rpc_address);
 
+static inline bool members_has_admin(const struct kap_members *m)
+{
+    return m->io.has_admin && m->io.has_admin(m->io.ctx);
+}
+
 #endif

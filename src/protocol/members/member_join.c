@@ -164,12 +164,9 @@ static void note_cluster_response(struct kap_members *m, bool has_cluster_respon
 
 /* --- Asking to be added --- */
 
-/* `io.permits_add` accepts an empty proof only if this server has no admin. */
 bool join_is_permitted(const struct kap_members *m)
 {
-    const struct kap_join_parties nobody = { KAP_STR(""), KAP_STR(""), KAP_STR("") };
-    return m->join->secret[0] || m->join->has_ca || !m->io.permits_add ||
-           m->io.permits_add(m->io.ctx, &nobody, KAP_STR(""));
+    return m->join->secret[0] || m->join->has_ca || !members_has_admin(m);
 }
 
 /* Sends a JOIN call to the server at a seed, with the outline (a summary of hashes) of our definitions and the proof of
@@ -251,7 +248,7 @@ bool members_join_permits_add(const struct kap_members *m, struct kap_str from, 
     const struct join *j = m->join;
     if (j->secret[0])
         return kap_join_is_proved(kap_str(j->secret), join, proof);
-    return j->has_ca && j->now_ns < j->requested_until_ns && kap_str_is(from, j->requested_id);
+    return join_is_permitted(m) && j->now_ns < j->requested_until_ns && kap_str_is(from, j->requested_id);
 }
 
 /* --- In a cluster --- */

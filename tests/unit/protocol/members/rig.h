@@ -276,12 +276,17 @@ static inline void rig_members_notice(void *ctx, const char *text, struct kap_st
     m->notices++;
 }
 
-static inline bool rig_consents(void *ctx, const struct kap_join_parties *join, struct kap_str proof)
+static inline bool rig_consents(void *ctx, const struct kap_join_parties *join, struct kap_str proof, uint64_t call)
 {
     const struct rig_member *m = ctx;
     (void)join;
     (void)proof;
     return !m->defies && !m->secret[0];
+}
+
+static inline bool rig_has_admin(void *ctx)
+{
+    return ((const struct rig_member *)ctx)->defies;
 }
 
 static inline bool rig_is_gone(void *ctx, const char *member)
@@ -327,10 +332,19 @@ static inline void rig_start(struct rig *r, int number)
     m->up = true;
     if (!r->with_lists)
         return;
-    const struct kap_members_io members_io = { rig_call,     rig_reply,          rig_caller,
-                                               rig_finished, rig_set_cluster_id, rig_list_changed,
-                                               rig_removed,  rig_members_notice, m,
-                                               rig_consents, rig_is_gone,        .renew_identity = rig_renew_identity };
+    const struct kap_members_io members_io = { rig_call,
+                                               rig_reply,
+                                               rig_caller,
+                                               rig_finished,
+                                               rig_set_cluster_id,
+                                               rig_list_changed,
+                                               rig_removed,
+                                               rig_members_notice,
+                                               m,
+                                               rig_consents,
+                                               rig_has_admin,
+                                               rig_is_gone,
+                                               .renew_identity = rig_renew_identity };
     struct kap_members_config c = { .cluster_id = kap_str(m->cluster_id),
                                     .catalog = m->catalog,
                                     .random = &m->random,
