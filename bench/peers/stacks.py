@@ -105,6 +105,7 @@ class Kapacitor(Stack):
 data_dir = "{folder}/data"
 [http]
 bind-address = "{here}:9092"
+auth-enabled = false
 log-enabled = false
 [logging]
 level = "INFO"

@@ -163,7 +163,7 @@ static enum kap_status report_error_response(const struct kap_client *c, long st
     const enum kap_status st = status == 404 ? KAP_ENOTFOUND : status == 400 ? KAP_EINVAL : KAP_EIO;
     json_t *json = json_loadb(response->n ? response->p : "", response->n, 0, NULL);
     const char *text = json_string_value(json_object_get(json, "error"));
-    if (text && status == 401 && strstr(text, "unable to parse authentication credentials"))
+    if (text && status == 401 && strcmp(text, "unable to parse authentication credentials") == 0)
         kap_fail(err, st,
                  "the server requires a login: set KAPACITOR_TOKEN, or set KAPACITOR_URL or -url to "
                  "%s://USER:PASSWORD@HOST:PORT (%s)",

@@ -154,7 +154,7 @@ static enum kap_status check_http(const struct kap_config *c, struct kap_error *
     KAP_AUTO_BUF struct kap_buf priorities = { 0 };
     if (http->https_enabled && kap_config_tls_priorities(kap_config_section(c, "tls"), &priorities, err) != KAP_OK)
         return kap_wrap(err, "[tls]");
-    if (http->auth_enabled && auth->meta_addr.n > 0)
+    if (http->auth_enabled && kap_config_has_key(c, "http", "auth-enabled") && auth->meta_addr.n > 0)
         return kap_fail(
             err, KAP_EINVAL,
             "%s: [auth] meta-addr: users of InfluxDB Enterprise's meta nodes are not supported; leave it empty and "
@@ -162,7 +162,8 @@ static enum kap_status check_http(const struct kap_config *c, struct kap_error *
             c->path ? c->path : "configuration");
     const struct kap_config_sso *sso = kap_config_section(c, "sso");
     if (sso->enabled && (!http->auth_enabled || !http->user_header.n))
-        return kap_fail(err, KAP_EINVAL, "[sso] needs auth-enabled, user-header and trusted-proxies in [http]");
+        return kap_fail(err, KAP_EINVAL,
+                        "[sso] needs user-header and trusted-proxies in [http], and no auth-enabled = false");
     if (auth->first_admin.n > 0 && auth->first_admin_password.n == 0)
         return kap_fail(err, KAP_EINVAL, "[auth] first-admin needs first-admin-password, or first-admin-password-file");
     if (http->auth_enabled && (auth->bcrypt_cost < 4 || auth->bcrypt_cost > 31))

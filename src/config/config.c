@@ -323,6 +323,12 @@ bool kap_config_is_given(const struct kap_config *c, const char *name)
     return s && s->is_given;
 }
 
+bool kap_config_has_key(const struct kap_config *c, const char *section, const char *key)
+{
+    const struct kap_config_state *s = kap_config_find_section(c, kap_str(section));
+    return s->given_values[0][kap_config_find_prop(s->def, kap_str(key)) - s->def->props] != NULL;
+}
+
 void kap_config_advertised_address(struct kap_str advertise, struct kap_str bind, struct kap_str hostname,
                                    struct kap_buf *out)
 {

@@ -107,6 +107,8 @@ const void *kap_config_section(const struct kap_config *c, const char *name);
 const void *kap_config_elements(const struct kap_config *c, const char *name, size_t *ret_n);
 /* Returns whether the section was set by the file, the environment or an override. */
 bool kap_config_is_given(const struct kap_config *c, const char *name);
+/* Returns whether the file or the environment has set this key of a section that has one element. */
+bool kap_config_has_key(const struct kap_config *c, const char *section, const char *key);
 /* Appends the effective configuration as TOML, including all secrets. */
 void kap_config_print(const struct kap_config *c, struct kap_buf *out);
 /* Like kap_config_print(), but a secret that was read from a file is printed as KEY-file = PATH. This is the output of

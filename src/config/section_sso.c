@@ -61,7 +61,7 @@ bool kap_config_has_sso_admins(const struct kap_config *config)
 
 static const struct kap_prop props[] = {
     KEY(BOOL, struct kap_config_sso, enabled, "enabled",
-        "Sign in the user that a proxy names. Needs auth-enabled, user-header and trusted-proxies in [http]."),
+        "Sign in the user that a proxy names. Needs user-header and trusted-proxies in [http]."),
     SECRET(STRING, struct kap_config_sso, secret, "secret",
            "The proxy sends it in " KAP_SSO_SECRET_HEADER ", or as the password of basic authentication."),
     KEY(STRING, struct kap_config_sso, groups_header, "groups-header",

@@ -58,6 +58,7 @@ static void http_init(void *config)
         .advertise_address = KAP_STR(""),
         .console_url = KAP_STR(""),
         .user_header = KAP_STR(""),
+        .auth_enabled = true,
         .log_enabled = true,
         .https_certificate = KAP_STR("/etc/ssl/kapacitor.pem"),
         .https_private_key = KAP_STR(""),
@@ -84,7 +85,8 @@ static const struct kap_prop http_props[] = {
     KEY(STRINGS, struct kap_config_http, trusted_proxies, "trusted-proxies",
         "Networks of the proxies whose user-header counts, such as \"10.0.0.5/32\"."),
     KEY(BOOL, struct kap_config_http, auth_enabled, "auth-enabled",
-        "Require credentials. Create an admin first: see docs/operation/users.md."),
+        "false: while the site has no admin, let everybody send data and define tasks, as the user anonymous. See "
+        "docs/operation/security.md."),
     KEY(BOOL, struct kap_config_http, log_enabled, "log-enabled", "Log each request."),
     KEY(BOOL, struct kap_config_http, log_accepted_writes, "log-accepted-writes",
         "With log-enabled, log successful writes too. false: only writes that fail."),

@@ -6,11 +6,13 @@
 #include "api/console/page/console.h"
 #include "base/threads/activity.h"
 #include "base/network/blocked_addresses.h"
+#include "base/network/socket_owner.h"
 #include "base/memory/mem.h"
 #include "base/system/memory_size.h"
 #include "base/daemon/shadow.h"
 #include "cluster/input/dedup_window.h"
 #include "cluster/membership/cluster_api.h"
+#include "config/section_sso.h"
 #include "config/tls.h"
 #include "net/rpc/rpc.h"
 #include "server/backup/backup.h"
@@ -18,7 +20,9 @@
 #include "server/kafka/kafka_inputs.h"
 #include "server/systemd_notify.h"
 #include "server/routes.h"
+#include "server/configured_users.h"
 #include "server/mentions_conversion.h"
+#include "server/open_site_conversion.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/mail/smtp_session.h"
 #include "server/import/shadow.h"
@@ -52,6 +56,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
 {
     d->root = kap_config_section(d->config, "");
     d->data_dir = kap_strdup(d->root->data_dir.n ? d->root->data_dir.p : DATA_DIR_DEFAULT);
+    kap_socket_probe_accounts();
     kap_damage_begin(d->data_dir);
     KAP_AUTO_FREE char *id_path = kap_asprintf("%s/server.id", d->data_dir);
     d->has_existed = access(id_path, F_OK) == 0;
@@ -84,6 +89,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     KAP_TRY(kap_mentions_convert(d->data_dir, d->identity.server_id, err));
     kap_daemon_register_part(d, KAP_PART_IMPORT);
     KAP_TRY(kap_import_run(d->config, &d->identity, d->data_dir, &d->import, err));
+    KAP_TRY(kap_open_site_convert(d->config, d->data_dir, d->identity.server_id, &d->is_anonymous_unstored, err));
     kap_daemon_register_part(d, KAP_PART_CATALOG);
     d->catalog = kap_catalog_definitions_new(d->loop);
     d->definitions = kap_catalog_definitions_registry(d->catalog);
@@ -372,8 +378,10 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
     const struct kap_config_auth *auth = kap_config_section(d->config, "auth");
     kap_daemon_register_part(d, KAP_PART_USERS);
     KAP_TRY(kap_users_new(d->definitions, (int)auth->bcrypt_cost, &d->users, err));
-    /* A script that has waited for /ready logs in next, so the setup has to create the first admin before that. */
-    if (auth->first_admin.n && !kap_users_has_admin(d->users))
+    if (d->is_anonymous_unstored)
+        kap_users_assume_anonymous(d->users, KAP_PERMIT_SEND);
+    /* A script that has waited for /ready logs in next, so the setup has to create these users before that. */
+    if (kap_configured_users_are_due(d->config, d->users))
         d->is_setting_up = true;
     kap_alerts_set_link_store(d->alerts, d->users);
     kap_daemon_register_part(d, KAP_PART_ON_CALL);
@@ -442,11 +450,10 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
     d->certificates.config = d->config;
     for (int use = 0; use < KAP_CERTIFICATE_USES; use++)
         kap_certificates_record(&d->certificates, (enum kap_certificate_use)use);
-    if (http->auth_enabled) {
-        d->auth = kap_auth_new(d->users, &http->shared_secret, &d->time.clock);
-        kap_auth_configure_sso(d->auth, d->config);
-        kap_auth_install(d->auth, d->httpd);
-    }
+    d->guests = kap_guests_new(d->users, kap_config_has_sso_admins(d->config));
+    d->auth = kap_auth_new(d->users, d->guests, &http->shared_secret, &d->time.clock);
+    kap_auth_configure_sso(d->auth, d->config);
+    kap_auth_install(d->auth, d->httpd);
     const struct kap_disk_options disk = { .loop = d->loop,
                                            .clock = &kap_clock_system,
                                            .data_dir = d->data_dir,
@@ -473,6 +480,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .incidents = kap_history_incidents(d->history),
         .point_rate = d->point_rate,
         .users = d->users,
+        .guests = d->guests,
         .audit = d->audit,
         .records = d->records,
         .alerts = d->alerts,
@@ -527,7 +535,7 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
                                                 .cluster_input = d->cluster_input,
                                                 .shared_calls = d->shared_calls,
                                                 .cluster = d->cluster,
-                                                .users = d->auth ? d->users : NULL,
+                                                .users = d->users,
                                                 .hostname = d->root->hostname,
                                                 .default_rp = d->root->default_retention_policy,
                                                 .log = d->input_log,

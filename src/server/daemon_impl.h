@@ -16,6 +16,7 @@
 #include "api/v1/api.h"
 #include "server/audit/audit.h"
 #include "api/http/authentication/auth.h"
+#include "api/http/authentication/guests.h"
 #include "api/http/origin.h"
 #include "inputs/batch/batch.h"
 #include "cluster/alerts/alerts.h"
@@ -156,6 +157,8 @@ struct kap_daemon {
     bool has_existed;
     /* The server has lost the key or ID by which the other members know it. Set by kap_cluster_recover(). */
     bool has_lost_identity;
+    /* kap_open_site_convert() could not store the user `anonymous`. */
+    bool is_anonymous_unstored;
     /* Ends the process if a thread hangs. */
     struct kap_watchdog *watchdog;
     /* The list of crashes, and the work that is quarantined because of them. */
@@ -227,8 +230,9 @@ struct kap_daemon {
     struct kap_stored_retirements retirements;
     struct kap_oncall *oncall;
     struct kap_users *users;
-    /* Authenticates HTTP requests. NULL if authentication is disabled. */
+    /* These decide who may call the HTTP API, with and without credentials. */
     struct kap_auth *auth;
+    struct kap_guests *guests;
     /* Runs the setup, which creates the first admin and reads the [load] directory. */
     struct kap_timer setup_timer;
     /* Reloads the sources of `sideload` nodes after SIGHUP. */

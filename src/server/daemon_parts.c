@@ -27,6 +27,7 @@ static void stop_http(struct kap_daemon *d)
     kap_cluster_input_refuse_writes(d->cluster_input);
     kap_httpd_free(d->httpd);
     kap_auth_free(d->auth);
+    kap_guests_free(d->guests);
     kap_origins_free(d->origins);
 }
 

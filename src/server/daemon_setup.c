@@ -1,12 +1,11 @@
-/* The setup of the daemon (daemon_impl.h), which creates the definitions that come from the configuration: the first
- * admin, and the tasks, templates and handlers in the [load] directory. It runs on a timer, at the start and after each
+/* The setup of the daemon (daemon_impl.h), which creates the definitions that come from the configuration: its
+ * users, and the tasks, templates and handlers in the [load] directory. It runs on a timer, at the start and after each
  * SIGHUP.
  *
  * A server with [cluster] join waits until it has received the definitions of its cluster. Otherwise its own
  * definitions would be newer and would replace them. */
 #include "server/daemon_impl.h"
 
-#include "api/http/authentication/first_admin.h"
 #include "base/daemon/actor.h"
 #include "base/daemon/problems.h"
 #include "base/memory/mem.h"
@@ -14,6 +13,7 @@
 #include "config/definitions/tokens.h"
 #include "config/section_sso.h"
 #include "server/admin_reset.h"
+#include "server/configured_users.h"
 #include "server/systemd_notify.h"
 #include "tasks/load_directory/load.h"
 
@@ -94,7 +94,7 @@ static int64_t run_setup(void *ctx)
     };
     kap_tasks_await_changes(d->tasks);
     if (is_start)
-        kap_first_admin_make(d->config, d->users);
+        kap_configured_users_create(d->config, d->users, !is_on_its_own && !kap_cluster_has_join(d->cluster));
     convert_tokens(d);
     kap_admin_reset_apply(d->data_dir, d->users);
     report_start(d);

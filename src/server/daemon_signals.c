@@ -50,9 +50,7 @@ static void reload_config(struct kap_daemon *d)
     kap_config_each_difference(d->config, fresh, add_restart_key, &restart_keys);
     if (kap_overrides_rebase(d->overrides, fresh, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "run", "the configuration could not be applied", kap_kv_s("err", err.msg));
-    if (d->auth)
-        kap_auth_set_secret(d->auth,
-                            &((const struct kap_config_http *)kap_config_section(fresh, "http"))->shared_secret);
+    kap_auth_set_secret(d->auth, &((const struct kap_config_http *)kap_config_section(fresh, "http"))->shared_secret);
     reload_certificates(d);
     if (restart_keys.n)
         kap_log(KAP_LOG_WARN, "run", "some configuration changes need a restart", kap_kv_s("keys", restart_keys.p));

@@ -226,12 +226,11 @@ static void on_removed(void *ctx)
                 "tasks could not be disabled after the removal; none runs until the next start");
 }
 
-/* Returns true if authentication is on and there is an admin. Adding this server to a cluster then needs a join
- * token. */
+/* Returns true if the site has an admin. Adding this server to a cluster then needs a join token. */
 static bool has_admin(void *ctx)
 {
     const struct kap_daemon *d = ctx;
-    return d->auth && (kap_config_has_sso_admins(d->config) || kap_users_has_admin(d->users));
+    return kap_config_has_sso_admins(d->config) || (d->users && kap_users_has_admin(d->users));
 }
 
 /* Exits at once, because an older process at `addr` has this member's identity. No leave is announced, since the

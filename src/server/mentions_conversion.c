@@ -9,6 +9,8 @@
 #include "protocol/catalog/hlc.h"
 #include "storage/catalog_db.h"
 
+#define MARK "origin-known"
+
 /* What the rows of the catalog show. */
 struct catalog_scan {
     bool has_definitions;
@@ -40,7 +42,7 @@ static enum kap_status convert_catalog(struct kap_catalog_db *db, const char *se
             "the definitions come from release 0.4.0 or older: mentions in data still notify, but the default texts "
             "change; if mail filters need \"ID is CRITICAL\", set [alert] default-texts = \"classic\"");
     }
-    kap_catalog_db_set_origin_known(db);
+    kap_catalog_db_set_mark(db, MARK);
     struct kap_error why;
     if (kap_catalog_db_flush(db, &why) != KAP_OK)
         kap_log(KAP_LOG_WARN, "store", "cannot store the default of [alert] mentions-in-data: set that key",
@@ -52,7 +54,7 @@ enum kap_status kap_mentions_convert(const char *data_dir, const char *server_id
 {
     struct kap_catalog_db *db;
     KAP_TRY(kap_catalog_db_open(data_dir, &db, err));
-    const enum kap_status st = kap_catalog_db_is_origin_known(db) ? KAP_OK : convert_catalog(db, server_id, err);
+    const enum kap_status st = kap_catalog_db_has_mark(db, MARK) ? KAP_OK : convert_catalog(db, server_id, err);
     kap_catalog_db_close(db);
     return st;
 }

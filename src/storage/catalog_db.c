@@ -180,17 +180,18 @@ bool kap_catalog_db_is_incomplete(struct kap_catalog_db *db)
     return is_incomplete;
 }
 
-void kap_catalog_db_set_origin_known(struct kap_catalog_db *db)
+void kap_catalog_db_set_mark(struct kap_catalog_db *db, const char *name)
 {
-    const struct kap_db_value values[] = { kap_db_text(KAP_STR("origin-known")), kap_db_int(true) };
+    const struct kap_db_value values[] = { kap_db_text(kap_str(name)), kap_db_int(true) };
     queue_statement(db, SET, values, KAP_COUNT(values), NULL, NULL, 0);
 }
 
-bool kap_catalog_db_is_origin_known(struct kap_catalog_db *db)
+bool kap_catalog_db_has_mark(struct kap_catalog_db *db, const char *name)
 {
-    bool is_known = false;
-    (void)kap_db_read(db->db, "SELECT 1 FROM setting WHERE name = 'origin-known'", NULL, 0, set_found, &is_known, NULL);
-    return is_known;
+    const struct kap_db_value value = kap_db_text(kap_str(name));
+    bool is_found = false;
+    (void)kap_db_read(db->db, "SELECT 1 FROM setting WHERE name = ?", &value, 1, set_found, &is_found, NULL);
+    return is_found;
 }
 
 void kap_catalog_db_keep_replaced(struct kap_catalog_db *db, const struct kap_catalog_row *row, int64_t wall_ns)

@@ -50,9 +50,9 @@ void kap_catalog_db_set_watermark(struct kap_catalog_db *db, uint64_t watermark)
 /* Sets or reads a stored flag that says that entries were lost, and have not been received from other members yet. */
 void kap_catalog_db_set_incomplete(struct kap_catalog_db *db, bool is_incomplete);
 bool kap_catalog_db_is_incomplete(struct kap_catalog_db *db);
-/* Sets or reads a stored flag that says that the catalog no longer needs server/mentions_conversion.h. */
-void kap_catalog_db_set_origin_known(struct kap_catalog_db *db);
-bool kap_catalog_db_is_origin_known(struct kap_catalog_db *db);
+/* Set and read a named mark of this file, by which a one-time conversion knows that it has run. */
+void kap_catalog_db_set_mark(struct kap_catalog_db *db, const char *name);
+bool kap_catalog_db_has_mark(struct kap_catalog_db *db, const char *name);
 /* Keeps a copy of an entry that another member's version has replaced or deleted, so that the user can recover it. */
 void kap_catalog_db_keep_replaced(struct kap_catalog_db *db, const struct kap_catalog_row *row, int64_t wall_ns);
 /* Calls `row` for each of these copies, the oldest first. */

@@ -201,8 +201,7 @@ int main(int argc, char **argv)
         return 2;
     }
     kap_buf_adds(&page, "# Permissions\n\n"
-                        "What each [permission](../operation/users.md#users-and-authentication) allows with `[http] "
-                        "auth-enabled`. Admins may\n"
+                        "What each [permission](../operation/users.md#users-and-authentication) allows. Admins may\n"
                         "do everything. `make docs` writes this page from the routes and descriptors.\n");
     put_routes(&page);
     put_descriptors(&page, config);

@@ -3,12 +3,14 @@ import os
 import pathlib
 import shutil
 import signal
+import subprocess
 import tempfile
 
 from cluster import Failed, Member, wait_for
 from network import Network, sh
 
 NET = '10.98.0'  # Tests that run side by side are in networks of their own: see scripts/isolate.
+OPEN_SITE = 'KAPACITOR_HTTP_AUTH_ENABLED=false'  # Tests write and define from another machine, without a login.
 
 
 class Host(Member):
@@ -48,7 +50,15 @@ data_dir = "{self.folder}/data"
         return self.address
 
     def command(self):
-        return [*self.network.at(self.hostname), str(self.build / 'cmd/kapacitord'), '-config', str(self.config)]
+        return [*self.network.at(self.hostname), 'env', OPEN_SITE, str(self.build / 'cmd/kapacitord'), '-config', str(self.config)]
+
+    def client(self, program, *args, check=True):
+        """Runs a client program on the member's machine, as its owner."""
+        done = subprocess.run([*self.network.at(self.hostname), self.build / 'cmd' / program, *args], stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=60)
+        if check and done.returncode != 0:
+            raise Failed(f'{program} {" ".join(map(str, args))}: exit {done.returncode}: {done.stdout}{done.stderr}')
+        return done.returncode, done.stdout + done.stderr
 
     def deaf_to(self, *others):
         """What they send does not reach this one."""

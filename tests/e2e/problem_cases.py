@@ -889,12 +889,28 @@ def change_the_password_of_a_writer(scene):
     first.request('PATCH', '/kapacitor/v1/users/root', {'password': 'password'})
 
 
-@case('APIIsOpen', is_quick=True)
-@requires('namespaces')
-def listen_on_all_addresses(scene):
-    edit_config(scene.first, f'"127.0.0.1:{scene.first.http}"', f'":{scene.first.http}"')
-    scene.start()
+@case('LoginMissing')
+def create_the_first_admin_beside_a_local_writer(scene):
+    first, request = scene.first, require_logins(scene)
+    first.write = lambda lines, **options: request('POST', '/write?db=machine', lines)
+    scene.feed('m v=0')
     yield {}
-    scene.first.write_config()
-    restart(scene.first)
-    assert scene.first.log.read_text().count('auth-enabled') == 1
+    first.post('/users', {'name': 'anonymous', 'permissions': ['write_points']})
+
+
+@case('StrangerRefused')
+def write_through_a_proxy(scene):
+    first = scene.first
+    scene.start()
+    first.write = lambda lines, **options: first.request('POST', '/write?db=machine', lines, {'X-Forwarded-For': '192.0.2.7'})
+    scene.feed('m v=0')
+    yield {}
+    first.post('/users', {'name': 'anonymous', 'permissions': ['write_points']})
+
+
+@case('APIIsOpen', is_quick=True)
+def let_everybody_write(scene):
+    scene.start()
+    scene.first.post('/users', {'name': 'anonymous', 'permissions': ['write_points']})
+    yield {}
+    scene.first.client('kapacitor', 'user', 'delete', 'anonymous')

@@ -161,7 +161,7 @@ class ThreeMachines(unittest.TestCase):
             wait_for('the admin is known', lambda m=member: m.request('GET', '/kapacitor/v1/users', None, login)[0] == 200)
             self.assertEqual(len(json.loads(member.request('GET', '/kapacitor/v1/cluster', None, login)[1])['members']), 3)
             self.check_routes(member)
-            self.assertNotRegex(member.tail(10000), 'is open to other machines|lvl=warn.*service=config')
+            self.assertNotRegex(member.tail(10000), 'lvl=warn.*service=config')
             member.tls = None
             self.assertRaises((OSError, http.client.HTTPException), member.request, 'GET', '/ping')
 

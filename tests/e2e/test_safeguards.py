@@ -111,41 +111,6 @@ class Groups(unittest.TestCase):
             make_token(roles=['x,platform', 'x|platform', ' platform']): False, 'platform': None, 'a..b': None})
 
 
-@requires('namespaces')
-class OpenPort(unittest.TestCase):
-    def setUp(self):
-        self.cluster = self.enterContext(Cluster(BUILD, ('serverA', 'serverB'), '[auth]\nbcrypt-cost = 4\n'))
-        self.server = server = self.cluster.members[0]
-        server.config.write_text(server.config.read_text().replace(f'bind-address = "{server.rpc_address}"', f'bind-address = ":{server.rpc}"'))
-
-    def is_warned(self):
-        status, response = request(self.server, 'root', 'GET', '/cluster/status')
-        self.assertEqual(status, 200)
-        return 'the RPC port is open' in str(response)
-
-    def test_the_warning_lasts_while_the_server_is_alone(self):
-        self.cluster.start()
-        self.assertRegex(self.server.client('kapacitor-ctl', 'status', check=False)[1], r'Warning: .*kapacitord init.*\[APIIsOpen\]')
-        self.cluster.join()
-        wait_for('the warning ends', lambda: not self.is_warned())
-        self.server.client('kapacitor-ctl', 'member', 'remove', self.cluster.members[1].member_id)
-        wait_for('the warning returns', self.is_warned)
-
-    def test_the_warning_lasts_until_there_is_an_admin(self):
-        add_keys(self.server, 'http', 'auth-enabled = true')
-        self.server.start()
-        wait_for('the log has the warning', lambda: 'the RPC port is open' in self.server.log.read_text(), 60)
-        self.server.post('/users', {'name': 'root', 'password': 'password', 'type': 'admin'})
-        wait_for('the warning ends', lambda: not self.is_warned())
-
-    def test_a_secret_closes_the_port_unless_it_has_plain_text(self):
-        add_keys(self.server, 'cluster', f'shared-secret = "{SECRET}"')
-        self.server.start()
-        self.assertFalse(self.is_warned())
-        self.server.stop()
-        add_keys(self.server, 'rpc', 'plain-text = true')
-        self.server.start()
-        self.assertTrue(self.is_warned())
 
 
 if __name__ == '__main__':

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from netns import Host
+from netns import OPEN_SITE, Host
 from network import Network
 from sanitizers import Reports
 
@@ -84,7 +84,7 @@ class Member(Host):
     def command(self) -> list[str]:
         script = 'hostname "$0" && mount --bind "$1" /etc/hosts && shift && exec env "$@"'
         return [*self.network.at(self.name), 'unshare', '--uts', 'sh', '-c', script, self.name, str(self.folder / 'hosts'),
-                *self.environment, str(self.program), '-config', str(self.config)]
+                OPEN_SITE, *self.environment, str(self.program), '-config', str(self.config)]
 
     def call(self, method: str, path: str, body: Any = None, **more: Any) -> tuple[int, str]:
         return call(self.address, method, path, body, **more)
@@ -92,7 +92,7 @@ class Member(Host):
     def call_locally(self, method: str, path: str, body: Any = None) -> tuple[int, str]:
         """Makes the request from the member's own machine."""
         with ThreadPoolExecutor(1, initializer=enter_network, initargs=(self.network.namespace(self.name),)) as thread:
-            return thread.submit(self.call, method, path, body).result()
+            return thread.submit(call, '127.0.0.1', method, path, body).result()
 
     def run(self, program: str, *args: str) -> subprocess.CompletedProcess[str]:
         """What an operator types on that machine."""

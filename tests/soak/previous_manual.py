@@ -19,7 +19,8 @@ from releases import PREVIOUS, ROOT, extract_files  # noqa: E402
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 # The file below docs, its text, and the text after the upgrade. Each entry needs a line in the changelog that tells users of the change.
 # Any other difference is a break, and is fixed in the programs. The list is emptied after a release.
-UPGRADE_STEPS = []
+WARNING = ' WARNING test:db1:tcp://db1:443:db1.example.org: test:db1:tcp://db1:443:db1.example.org is WARNING\n      '
+UPGRADE_STEPS = [('examples/site/tasks/certificate.test.yaml', '2027-01-05T09:05:00Z', f'2027-01-04T21:05:00Z{WARNING}2027-01-05T21:05:00Z')]
 
 
 class PreviousManual(unittest.TestCase):

@@ -1,6 +1,5 @@
-/* The command `kapacitor user`, which lists, adds, changes and removes the users of a server that requires
- * authentication. All members of a cluster share the users. Each subcommand calls the API below /users, and its
- * function returns the exit code. */
+/* The command `kapacitor user`, which lists, adds, changes and removes the users of a server. All members of a cluster
+ * share the users. Each subcommand calls the API below /users, and its function returns the exit code. */
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "client/names.h"
@@ -82,7 +81,7 @@ static int save_user(struct kap_client *c, const char *name, bool is_new)
         kap_buf_addc(&path, '/');
         kap_client_escape(&path, name);
     }
-    enum kap_status st = build_body(body, is_new || options.password, &err);
+    enum kap_status st = build_body(body, (is_new && strcmp(name, "anonymous") != 0) || options.password, &err);
     if (st == KAP_OK && !is_new && changes_own_password(c, name))
         st = kap_client_call_json(c, "POST", "/me/password", body, NULL, &err);
     else if (st == KAP_OK)

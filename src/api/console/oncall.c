@@ -6,6 +6,7 @@
  * - /oncall/overrides: temporary replacements in a schedule.
  *
  * POST /oncall/test/PERSON sends a test message to each contact of a person. The routes run in the `http call` pool. */
+#include "config/definitions/users.h"
 #include "oncall/oncall.h"
 
 #include "alerts/handlers/handlers.h"
@@ -327,7 +328,7 @@ static void test_contacts(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     const struct kap_str person = kap_request_tail(rq);
     struct contact_ids t = { .arena = kap_request_arena(rq) };
-    const bool is_responder = kap_request_is_reader(rq);
+    const bool is_responder = !kap_request_has_permission(rq, KAP_PERMIT_API);
     struct kap_json j;
     if (!kap_oncall_each_contact(api->oncall, person, note_contact, &t)) {
         kap_reply_error(rq, 404, "there is no person \"%.*s\"", KAP_STR_ARG(person));

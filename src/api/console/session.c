@@ -20,6 +20,7 @@
 #include "config/config.h"
 #include "config/definitions/sessions.h"
 #include "api/http/authentication/cookie.h"
+#include "api/http/authentication/guests.h"
 #include "api/http/request.h"
 #include "api/console/routes.h"
 
@@ -64,14 +65,14 @@ static void reply_user_info(const struct kap_api *api, struct kap_request *rq)
                                           [KAP_LOGIN_SESSION] = "session",
                                           [KAP_LOGIN_TOKEN] = "token",
                                           [KAP_LOGIN_PROXY] = "proxy" };
-    const struct kap_config_http *http = get_http_config(api);
     const struct kap_login *login = kap_request_get_login(rq);
     const struct kap_user u = { kap_request_user(rq), kap_request_is_admin(rq), login->permissions };
     const bool may_read = kap_request_has_permission(rq, KAP_PERMIT_READ);
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_member_bool(&j, "authentication", http && http->auth_enabled);
+    kap_json_member_bool(&j, "authentication", u.name.n > 0 || !u.admin);
+    kap_json_member_bool(&j, "has-admin", api->guests && kap_guests_site_has_admin(api->guests));
     kap_json_member_bool(&j, "signed-in", u.name.n > 0);
     kap_json_member_cstr(&j, "login", logins[login->kind]);
     kap_json_member_str(&j, "name", u.name);
@@ -156,20 +157,17 @@ static struct kap_str copy_json_string(const json_t *json, const char *key, stru
     return kap_arena_str(arena, kap_json_get_str(json, key));
 }
 
-/* Handles POST /login. If authentication is disabled, it only responds as GET /me does. */
+/* Handles POST /login. */
 static void login(void *ctx, struct kap_request *rq)
 {
     struct kap_arena *arena = kap_request_arena(rq);
-    const struct kap_config_http *http = get_http_config(ctx);
     const struct kap_str body = kap_request_body(rq);
     struct credentials *t = KAP_ARENA_NEW(arena, struct credentials);
     json_t *json = json_loadb(body.p, body.n, 0, NULL);
     *t = (struct credentials){ ctx, copy_json_string(json, "name", arena), copy_json_string(json, "password", arena),
                                .is_renewable = json_is_true(json_object_get(json, "stay-signed-in")) };
     json_decref(json);
-    if (!http || !http->auth_enabled) {
-        reply_user_info(ctx, rq);
-    } else if (t->name.n == 0 || t->password.n == 0) {
+    if (t->name.n == 0 || t->password.n == 0) {
         kap_reply_error(rq, 400, "\"name\" and \"password\" are wanted");
     } else {
         kap_request_set_data(rq, t);

@@ -4,6 +4,7 @@
 
 #include "api/http/request.h"
 #include "base/memory/mem.h"
+#include "base/network/socket_owner.h"
 #include "base/threads/thread.h"
 #include "base/time/clock.h"
 #include "base/time/duration.h"
@@ -34,6 +35,8 @@ struct kap_connection {
     /* When the stage began or the last piece of the body arrived, by the monotonic clock. */
     _Atomic int64_t since_ns;
     _Atomic enum kap_connection_stage stage;
+    /* The result of kap_connection_is_from_owner(), once `is_owner_known` is set. Only one request at a time asks. */
+    bool is_owner_known, is_from_owner;
     /* The request whose response is being streamed, or NULL. The watchdog's lock protects this field and those
      * below. */
     struct kap_request *rq;
@@ -60,6 +63,14 @@ static int64_t now_ns(void)
 }
 
 /* --- Checking one connection --- */
+
+bool kap_connection_is_from_owner(struct kap_connection *c)
+{
+    if (!c->is_owner_known)
+        c->is_from_owner = kap_socket_is_from_owner(c->fd);
+    c->is_owner_known = true;
+    return c->is_from_owner;
+}
 
 bool kap_connection_is_hung_up(const struct kap_connection *c)
 {

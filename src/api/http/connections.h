@@ -55,6 +55,8 @@ struct kap_connection *kap_connection_open(struct kap_connections *w, int fd);
 void kap_connection_close(struct kap_connection *c);
 /* Returns what the connection's thread keeps about it (http_thread.h). Only that thread may use the result. */
 struct kap_client_pace *kap_connection_get_pace(struct kap_connection *c);
+/* Returns whether the client is the owner of this server (base/network/socket_owner.h). */
+bool kap_connection_is_from_owner(struct kap_connection *c);
 /* Returns whether the client has closed the connection, or its sending side. */
 bool kap_connection_is_hung_up(const struct kap_connection *c);
 /* Returns whether the client has closed the connection without having received all that was sent to it. */

@@ -23,7 +23,6 @@
 #include "base/threads/thread.h"
 #include "base/threads/timer.h"
 #include "base/version.h"
-#include "net/gossip/addr.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -775,28 +774,6 @@ static uint16_t get_bound_port(int fd)
     return getsockname(fd, (struct sockaddr *)&sa, &n) == 0 ? ntohs(sa.sin6_port) : 0;
 }
 
-static bool is_on_loopback(int fd)
-{
-    struct sockaddr_storage sa = { 0 };
-    socklen_t n = sizeof sa;
-    if (getsockname(fd, (struct sockaddr *)&sa, &n) != 0)
-        return false;
-    const struct kap_swim_addr address = kap_gossip_addr_from_sockaddr((struct sockaddr *)&sa);
-    return kap_gossip_addr_is_loopback(&address);
-}
-
-/* Logs a warning and raises a problem if other machines can use the API without authentication. */
-static void warn_of_open_access(const struct kap_httpd *h)
-{
-    if (h->access_check || is_on_loopback(h->listener))
-        return;
-    static const char text[] = "the API is open to other machines without a password, so they can change all tasks "
-                               "and handlers: set [http] auth-enabled, or a bind-address on 127.0.0.1. "
-                               "`kapacitord init` writes a secure configuration";
-    kap_log(KAP_LOG_WARN, "http", text, kap_kv_s("address", h->address));
-    kap_problem_raise(KAP_PROBLEM_API_IS_OPEN, KAP_STR(""), "%s", text);
-}
-
 /* Opens the listening socket for the configured address: "host:port", "[v6]:port" or ":port". */
 static enum kap_status bind_address(struct kap_httpd *h, struct kap_error *err)
 {
@@ -826,7 +803,6 @@ static enum kap_status bind_address(struct kap_httpd *h, struct kap_error *err)
     if (h->listener < 0)
         return kap_fail(err, KAP_EIO, "cannot listen on HTTP address %s: %s", h->address, strerror(error));
     h->port = get_bound_port(h->listener);
-    warn_of_open_access(h);
     return KAP_OK;
 }
 

@@ -66,8 +66,7 @@ struct kap_httpd_options {
 /* The handler of a route. `ctx` is the one given to kap_httpd_add(). */
 typedef void (*kap_route_fn)(void *ctx, struct kap_request *rq);
 
-/* KAP_ROUTE_* flags say how a route is run. KAP_FOR_* flags say who may call it when authentication is enabled; without
- * any, only admins may. */
+/* KAP_ROUTE_* flags say how a route is run. KAP_FOR_* flags say who may call it; without any, only admins may. */
 enum kap_route_flags {
     /* The handler runs on the connection's thread. */
     KAP_ROUTE_INLINE = 1 << 0,
@@ -87,7 +86,7 @@ enum kap_route_flags {
     KAP_FOR_WRITERS = 1 << 7,
     /* Users with any permission, and requests without credentials. */
     KAP_FOR_ANYBODY = 1 << 8,
-    /* Users with any permission. Credentials are required. */
+    /* Users with any permission. Credentials are required once the site has an admin. */
     KAP_FOR_USERS = 1 << 11,
     /* With KAP_FOR_API: read-only users too, although the method is not GET or HEAD. They may always call those two. */
     KAP_FOR_READERS = 1 << 9,
@@ -251,8 +250,8 @@ size_t kap_request_query_all(const struct kap_request *rq, const char *name, con
 bool kap_request_query_at(const struct kap_request *rq, size_t i, struct kap_str *ret_name, struct kap_str *ret_value);
 /* Returns the value of a header, or NULL if it was not sent. */
 const char *kap_request_header(const struct kap_request *rq, const char *name);
-/* Returns whether the headers show that a web page or a proxy sent the request. */
-bool kap_request_is_relayed(const struct kap_request *rq);
+/* Returns whether the request has a header that proxies add. */
+bool kap_request_is_proxied(const struct kap_request *rq);
 /* Returns the arena for allocations that last as long as the request. */
 struct kap_arena *kap_request_arena(struct kap_request *rq);
 struct kap_httpd *kap_request_server(struct kap_request *rq);
@@ -278,7 +277,7 @@ const struct kap_login *kap_request_get_login(const struct kap_request *rq);
 bool kap_request_has_permission(const struct kap_request *rq, unsigned permission);
 /* Returns the user's name, or "" if no user is logged in. */
 struct kap_str kap_request_user(const struct kap_request *rq);
-bool kap_request_is_admin(const struct kap_request *rq); /* Also returns true if the server has no access check. */
+bool kap_request_is_admin(const struct kap_request *rq); /* The owner counts as one (authentication/guests.h). */
 /* Returns what definitions from this request may do with the programs and files of this machine. Without an access
  * check they may do everything. */
 enum kap_host_right kap_request_host_right(const struct kap_request *rq);
@@ -295,7 +294,7 @@ void kap_request_set_wrong_password(struct kap_request *rq);
 void kap_request_set_refusal(struct kap_request *rq, const char *why);
 /* Returns that reason, or NULL if no credentials were refused. */
 const char *kap_request_refusal(const struct kap_request *rq);
-/* Returns whether the user lacks the full permission `api`, so that the handler must hide secrets. */
+/* Returns whether the caller is anonymous or lacks the full permission `api`, so that the handler must hide secrets. */
 bool kap_request_is_reader(const struct kap_request *rq);
 /* Returns whether the client connects from a loopback address. */
 bool kap_request_is_local(const struct kap_request *rq);

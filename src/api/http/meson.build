@@ -14,7 +14,7 @@ sources += files(
     'unknown_params.c',
     'authentication/auth.c',
     'authentication/cookie.c',
-    'authentication/first_admin.c',
+    'authentication/guests.c',
     'authentication/jwt.c',
     'authentication/password_checks.c',
     'authentication/sso.c',

@@ -262,21 +262,21 @@ const char *kap_request_header(const struct kap_request *rq, const char *name)
     return MHD_lookup_connection_value(rq->conn, MHD_HEADER_KIND, name);
 }
 
-/* The callback for each header. Sets the bool at `ctx` if the header is one that browsers or proxies add. */
-static enum MHD_Result detect_relay_header(void *ctx, enum MHD_ValueKind kind, const char *name, const char *value)
+/* The callback for each header. Sets the bool at `ctx` if the header is one that proxies add. */
+static enum MHD_Result detect_proxy_header(void *ctx, enum MHD_ValueKind kind, const char *name, const char *value)
 {
-    static const char *const names[] = { "X-Forwarded-", "Forwarded", "Origin", "Sec-Fetch-", "X-Real-IP", "Via" };
+    static const char *const names[] = { "X-Forwarded-", "Forwarded", "X-Real-IP", "Via" };
     for (size_t i = 0; i < KAP_COUNT(names); i++)
         if (strncasecmp(name, names[i], strlen(names[i])) == 0)
             *(bool *)ctx = true;
     return *(bool *)ctx ? MHD_NO : MHD_YES;
 }
 
-bool kap_request_is_relayed(const struct kap_request *rq)
+bool kap_request_is_proxied(const struct kap_request *rq)
 {
     bool found = false;
     if (!rq->is_from_member)
-        MHD_get_connection_values(rq->conn, MHD_HEADER_KIND, detect_relay_header, &found);
+        MHD_get_connection_values(rq->conn, MHD_HEADER_KIND, detect_proxy_header, &found);
     return found;
 }
 
@@ -357,7 +357,7 @@ void kap_request_set_wrong_password(struct kap_request *rq)
 
 bool kap_request_is_reader(const struct kap_request *rq)
 {
-    return !kap_request_has_permission(rq, KAP_PERMIT_API);
+    return !kap_request_has_permission(rq, KAP_PERMIT_API) || (!rq->admin && rq->login.kind == KAP_LOGIN_NONE);
 }
 
 bool kap_request_comes_from(const struct kap_request *rq, const struct kap_cidrs *networks)

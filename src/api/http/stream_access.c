@@ -20,6 +20,7 @@ static unsigned expand_permissions(const struct kap_request *rq)
 static bool still_has_access(const struct kap_request *rq)
 {
     struct kap_request *copy = kap_request_new(rq->server, rq->conn, rq->uri);
+    copy->connection = rq->connection;
     copy->route = rq->route;
     copy->method = rq->method;
     copy->path = rq->path;

@@ -26,6 +26,7 @@ struct kap_overrides;       /* config/definitions/overrides.h */
 struct kap_handler_type;    /* lang/pipeline/handler.h */
 struct kap_influxdb;        /* net/influxdb/influxdb.h */
 struct kap_topic_handlers;  /* config/definitions/handlers.h */
+struct kap_guests;          /* api/http/authentication/guests.h */
 struct kap_users;           /* config/definitions/users.h */
 struct kap_audit;           /* server/audit/audit.h */
 struct kap_records;         /* cluster/records/records.h */
@@ -59,6 +60,8 @@ struct kap_api {
     /* The points per second of the last hour. */
     struct kap_point_rate *point_rate;
     struct kap_users *users;
+    /* The callers without credentials. May be NULL. */
+    struct kap_guests *guests;
     /* Records who changed what. May be NULL. */
     struct kap_audit *audit;
     /* The known crashes of the members (the servers of the cluster). */

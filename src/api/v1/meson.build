@@ -32,6 +32,7 @@ sources += files(
     'forwarding/proxy.c',
     'forwarding/proxy_rpc.c',
     'health/problem_checks.c',
+    'health/problem_guests.c',
     'health/problem_handlers.c',
     'health/problem_responders.c',
     'health/problem_settings.c',

@@ -128,6 +128,22 @@ static void hide_from_reader(struct kap_request *rq, const char *list, bool drop
     kap_buf_adds(out, text ? text : "{}");
 }
 
+/* Returns whether the body changes more than the status of a task that has secrets. */
+static bool changes_secret_rule(const struct kap_api *api, struct kap_request *rq)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const struct kap_str body = kap_request_body(rq);
+    json_auto_t *change = json_loadb(body.p ? body.p : "", body.n, JSON_DISABLE_EOF_CHECK, NULL);
+    const struct kap_task_view view = { .raw_script = true };
+    if (json_object_size(change) == 1 && json_object_get(change, "status"))
+        return false;
+    if (kap_task_show(api->tasks, kap_request_tail(rq), &view, &text, NULL) != KAP_OK)
+        return false;
+    json_auto_t *task = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL), *shown = json_deep_copy(task);
+    kap_rule_hide_secrets(shown);
+    return !json_equal(task, shown);
+}
+
 /* --- Tasks --- */
 
 /* Responds to the creation or update of a task, and adds the findings of its validation as warning headers. The ID is
@@ -186,6 +202,7 @@ static void create_task(void *ctx, struct kap_request *rq)
     struct kap_error err;
     send_change_result(api, rq,
                        kap_task_create_by(api->tasks, &author, kap_request_body(rq), kap_request_out(rq), &err), &err);
+    hide_from_reader(rq, NULL, false);
 }
 
 /* Responds with the result of an httpOut node in a running replay of the task. A replay serves the endpoints while the
@@ -304,7 +321,8 @@ static void update_task(void *ctx, struct kap_request *rq)
     const struct kap_task_author author = get_author(ctx, rq);
     struct kap_buf *out = kap_request_out(rq);
     struct kap_error err;
-    if (!require_id(rq, "task"))
+    if (!require_id(rq, "task") ||
+        (kap_request_is_reader(rq) && changes_secret_rule(api, rq) && kap_api_refuse_anonymous_change(rq)))
         return;
     const enum kap_status st = kap_task_update_by(api->tasks, &author, kap_request_tail(rq), kap_request_body(rq), out,
                                                   &err);
@@ -313,6 +331,7 @@ static void update_task(void *ctx, struct kap_request *rq)
         kap_reply_body(rq, 409, NULL);
     else
         send_change_result(api, rq, st, &err);
+    hide_from_reader(rq, NULL, false);
 }
 
 static void delete_task(void *ctx, struct kap_request *rq)
@@ -376,7 +395,7 @@ static void update_template(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     const struct kap_task_author author = get_author(ctx, rq);
     struct kap_error err;
-    if (require_id(rq, "template"))
+    if (require_id(rq, "template") && !kap_api_refuse_anonymous_change(rq))
         send_result(rq,
                     kap_template_update_by(api->tasks, &author, kap_request_tail(rq), kap_request_body(rq),
                                            kap_request_out(rq), &err),

@@ -358,7 +358,8 @@ static void patch_spec(const struct kap_api *api, struct kap_request *rq, const 
 static void patch_handler(void *ctx, struct kap_request *rq)
 {
     const struct target t = read_target(ctx, rq);
-    edit_handler(ctx, rq, &t, patch_spec);
+    if (!kap_api_refuse_anonymous_change(rq))
+        edit_handler(ctx, rq, &t, patch_spec);
 }
 
 static void delete_spec(const struct kap_api *api, struct kap_request *rq, const struct target *t)

@@ -374,9 +374,18 @@ KIND(PASSWORD_REFUSED, "PasswordRefused", "user", CLUSTER, CRITICAL, 0, VARIES, 
      "A program keeps sending points, alerts or pings with a password that no longer works. The alert waits until the "
      "refusals have lasted for 30 s.",
      "Give the program a [token](users.md#tokens) of its own, or undo the change of its user.")
-KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, 0,
+KIND(LOGIN_MISSING, "LoginMissing", "", MEMBER, CRITICAL, 0, VARIES, POLLED,
+     "{host} [refuses/refused] a sender without credentials",
+     "A program sends points, alerts or pings without credentials. It runs on the member's machine, or was accepted until "
+     "the site was [closed](security.md#who-may-do-what). The alert waits until the refusals have lasted for 30 s.",
+     "Give the program a [token](users.md#tokens).")
+KIND(STRANGER_REFUSED, "StrangerRefused", "", MEMBER, WARNING, 0, NEVER, POLLED,
+     "{host} [refuses/refused] data from other machines",
+     "Another machine keeps sending points, alerts or pings without credentials, and has never been accepted.",
+     "If the sender is yours, give it a [token](users.md#tokens).")
+KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, POLLED,
      "{host} [is/was] open to other machines",
-     "Other machines can take the server over without credentials, through the API or the RPC port.",
-     "Close both with a [secure configuration](security.md), which `kapacitord init` writes.")
+     "The site has the user [`anonymous`](security.md#senders-without-credentials), whose permissions everybody has.",
+     "Give each caller that the problem lists a [token](users.md#tokens), and then run `kapacitor user delete anonymous`.")
 
 /* clang-format on */

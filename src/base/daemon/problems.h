@@ -53,7 +53,7 @@ enum kap_problem_scope {
     KAP_SCOPE_CLUSTER, /* There is one alert for as long as any member has the problem. */
 };
 
-/* The effect of a problem on `kapacitor-ctl status` and on the level of its alert. */
+/* The effect of a problem on `kapacitor status` and on the level of its alert. */
 enum kap_problem_severity {
     KAP_SEVERITY_WARNING,  /* `status` prints a warning, but keeps its exit code. The alert is a WARNING. */
     KAP_SEVERITY_ERROR,    /* `status` fails. The alert is a WARNING. */

@@ -26,6 +26,7 @@ static const char *const order[] = {
     "http/connections",
     "http/httpd",
     "http/guesses",
+    "http/guests",
     "http/bodies",
     "alerts/alerts_changes:stored",
     "definitions/silences:change",

@@ -209,10 +209,19 @@ static void encode_entry(const struct entry *e, struct kap_buf *out)
     kap_json_object_end(&j);
 }
 
+static bool is_anonymous(const struct entry *e)
+{
+    return e && e->hash && strcmp(e->hash, KAP_NO_PASSWORD) == 0;
+}
+
 void users_set_in_memory(struct kap_users *u, struct kap_str id, struct entry *e)
 {
     kap_lock(&u->lock);
-    users_entry_free(e ? kap_map_put(u->entries, id, e) : kap_map_del(u->entries, id));
+    struct entry *old = e ? kap_map_put(u->entries, id, e) : kap_map_del(u->entries, id);
+    u->nadmins = u->nadmins + (e && e->admin) - (old && old->admin);
+    if (kap_str_is(id, KAP_ANONYMOUS))
+        u->anonymous_permissions = is_anonymous(e) ? e->permissions & KAP_PERMIT_ANONYMOUS : KAP_PERMIT_NONE;
+    users_entry_free(old);
     kap_unlock(&u->lock);
 }
 
@@ -336,13 +345,24 @@ enum kap_status kap_users_list(struct kap_users *u, struct kap_str pattern, int6
 
 bool kap_users_has_admin(struct kap_users *u)
 {
-    bool has = false;
-    void *p;
-    kap_lock(&u->lock);
-    for (size_t i = 0; !has && kap_map_next(u->entries, &i, NULL, &p);)
-        has = ((const struct entry *)p)->admin;
-    kap_unlock(&u->lock);
-    return has;
+    return u->nadmins > 0;
+}
+
+unsigned kap_users_get_anonymous_permissions(struct kap_users *u)
+{
+    return u->anonymous_permissions;
+}
+
+void kap_users_encode_anonymous(unsigned bits, struct kap_buf *out)
+{
+    encode_entry(&(struct entry){ .hash = (char[]){ KAP_NO_PASSWORD }, .permissions = bits }, out);
+}
+
+void kap_users_assume_anonymous(struct kap_users *u, unsigned bits)
+{
+    struct entry *e = KAP_NEW(struct entry);
+    *e = (struct entry){ kap_strdup(KAP_ANONYMOUS), kap_strdup(KAP_NO_PASSWORD), .permissions = bits };
+    users_set_in_memory(u, KAP_STR(KAP_ANONYMOUS), e);
 }
 
 /* --- Passwords --- */
@@ -474,6 +494,18 @@ static struct entry *copy_user_entry(struct kap_users *u, struct kap_str name)
     return copy;
 }
 
+/* Checks the values that `anonymous` is to get. */
+static enum kap_status check_anonymous(const struct kap_user_change *c, struct kap_error *err)
+{
+    if (c->password.n)
+        return kap_fail(err, KAP_EINVAL, KAP_ANONYMOUS " stands for all callers without a login, and has no password");
+    if ((c->admin && *c->admin) || (c->permissions && *c->permissions & ~(unsigned)KAP_PERMIT_ANONYMOUS))
+        return kap_fail(err, KAP_EINVAL,
+                        KAP_ANONYMOUS " cannot be an admin, and can have only the permissions write_points, "
+                                      "post_alerts, read_api, respond_api and api");
+    return KAP_OK;
+}
+
 static enum kap_status create_user(struct kap_users *u, const struct kap_user *user, struct kap_str password,
                                    struct kap_error *err)
 {
@@ -485,7 +517,12 @@ static enum kap_status create_user(struct kap_users *u, const struct kap_user *u
      * must not become valid for the new one. */
     KAP_TRY(users_revoke_tokens(u, user->name, err));
     char *hash = NULL;
-    KAP_TRY(hash_password(u->cost, password, &hash, err));
+    if (kap_str_is(user->name, KAP_ANONYMOUS)) {
+        KAP_TRY(check_anonymous(&(struct kap_user_change){ password, &user->admin, &user->permissions }, err));
+        hash = kap_strdup(KAP_NO_PASSWORD);
+    } else {
+        KAP_TRY(hash_password(u->cost, password, &hash, err));
+    }
     struct entry *e = KAP_NEW(struct entry);
     e->name = kap_strndup(user->name.p, user->name.n);
     e->hash = hash;
@@ -508,8 +545,8 @@ void kap_users_protect_last_admin(struct kap_users *u)
     u->protects_last_admin = true;
 }
 
-/* Fails if the user is the only admin and must remain one. Without an admin, any process on a member's machine could
- * make itself one. The caller holds `change_lock`. */
+/* Fails if the user is the only admin and must remain one. Without an admin, the owner of each member's machine
+ * would need no login. The caller holds `change_lock`. */
 static enum kap_status refuse_last_admin(struct kap_users *u, struct kap_str name, struct kap_error *err)
 {
     void *other;
@@ -533,7 +570,9 @@ static enum kap_status update_user(struct kap_users *u, struct kap_str name, con
     char *hash = NULL;
     if (e == NULL)
         return kap_fail(err, KAP_ENOTFOUND, "updating user: no user exists");
-    enum kap_status st = change->password.n > 0 ? hash_password(u->cost, change->password, &hash, err) : KAP_OK;
+    enum kap_status st = is_anonymous(e) ? check_anonymous(change, err) : KAP_OK;
+    if (st == KAP_OK && change->password.n > 0)
+        st = hash_password(u->cost, change->password, &hash, err);
     /* A short password of an earlier release is not new when `kapacitor apply` sends it again. */
     if (st == KAP_EINVAL && password_matches(e->hash, change->password))
         st = KAP_OK;

@@ -46,6 +46,16 @@ enum kap_permissions {
 };
 enum { KAP_PERMISSIONS = 9 }; /* Number of distinct permissions, without "none" and "all". */
 
+/* The user whose permissions everybody has without credentials. It has no password, and is never an admin. */
+#define KAP_ANONYMOUS "anonymous"
+/* Stands for the hash of its password. No password matches it. */
+#define KAP_NO_PASSWORD "!"
+enum {
+    KAP_PERMIT_SEND = KAP_PERMIT_WRITE | KAP_PERMIT_POST,
+    /* All that `anonymous` can be permitted. */
+    KAP_PERMIT_ANONYMOUS = KAP_PERMIT_SEND | KAP_PERMIT_API | KAP_PERMIT_RESPOND | KAP_PERMIT_READ,
+};
+
 struct kap_user {
     struct kap_str name;
     bool admin;
@@ -66,6 +76,13 @@ enum kap_status kap_users_get(struct kap_users *u, struct kap_str name, struct k
 enum kap_status kap_users_list(struct kap_users *u, struct kap_str pattern, int64_t offset, int64_t limit,
                                struct kap_arena *arena, struct kap_user **ret, size_t *ret_n, struct kap_error *err);
 bool kap_users_has_admin(struct kap_users *u);
+/* Returns the permissions of `anonymous`. A user who has that name and a password is an ordinary one, and gives none.
+ */
+unsigned kap_users_get_anonymous_permissions(struct kap_users *u);
+/* Appends the stored form of `anonymous` with these permissions. */
+void kap_users_encode_anonymous(unsigned bits, struct kap_buf *out);
+/* Gives `anonymous` these permissions on this member only, until the next start or change of that user. */
+void kap_users_assume_anonymous(struct kap_users *u, unsigned bits);
 /* Makes kap_users_update() and kap_users_drop() fail with KAP_ESTATE if they would leave no admin. Call it before the
  * HTTP server starts. */
 void kap_users_protect_last_admin(struct kap_users *u);
@@ -82,7 +99,7 @@ unsigned kap_user_expand_permissions(const struct kap_user *user);
 unsigned kap_permissions_reduce(unsigned bits);
 
 /* Hashes the password and stores a new user. Returns KAP_EEXIST if the name is in use, and KAP_EINVAL if the password
- * is too short or too long. */
+ * is too short or too long. That of `anonymous` is empty. */
 enum kap_status kap_users_create(struct kap_users *u, const struct kap_user *user, struct kap_str password,
                                  struct kap_error *err);
 

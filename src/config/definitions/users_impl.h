@@ -73,6 +73,9 @@ struct kap_users {
     kap_mutex lock;
     /* Maps IDs to struct entry, and owns the entries. */
     struct kap_map *entries;
+    /* These are derived from `entries`, because each request without credentials reads them. */
+    _Atomic size_t nadmins;
+    _Atomic unsigned anonymous_permissions;
     /* The records of sender_logins.c, and the random salt of their keys. */
     struct kap_map *sender_logins;
     char sender_salt[USERS_HEX_DIGITS + 1];

@@ -57,12 +57,18 @@ static void add_access_row(void *ctx, const struct kap_catalog_row *row)
         add_row(ctx, row);
 }
 
+/* The user `anonymous` has no secret, and a server may have created it by itself. */
+static bool has_secret(const struct kap_catalog_row *row)
+{
+    return !row->deleted && !kap_str_is(row->id, KAP_ANONYMOUS);
+}
+
 /* Returns whether one of the rows is a user or a token. */
 static bool has_logins(const struct rows *all)
 {
     struct kap_token token;
     for (size_t i = 0; i < all->n; i++)
-        if (!all->v[i].deleted &&
+        if (has_secret(&all->v[i]) &&
             (kap_user_name_valid(all->v[i].id) || kap_token_decode(all->v[i].blob, all->arena, &token)))
             return true;
     return false;
@@ -74,7 +80,7 @@ static bool shares_secret(const struct kap_map *present, const struct rows *back
 {
     for (size_t i = 0; i < backup->n; i++) {
         const struct kap_catalog_row *old = &backup->v[i], *row = kap_map_get(present, old->id);
-        if (row && !row->deleted && !old->deleted && kap_str_eq(row->blob, old->blob))
+        if (row && has_secret(row) && !old->deleted && kap_str_eq(row->blob, old->blob))
             return true;
     }
     return false;

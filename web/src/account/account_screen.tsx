@@ -66,10 +66,10 @@ export function AccountScreen() {
     return (
       <main>
         <div class="screen-header">
-          <h1>This server needs no login</h1>
+          <h1>You are not signed in</h1>
         </div>
         <EmptyState icon="On call">
-          To have users and tokens, set auth-enabled = true in the section [http] of the configuration.
+          {user?.['has-admin'] ? 'Sign in to see your account.' : 'To have logins, create an admin: kapacitor user add NAME -type admin'}
         </EmptyState>
       </main>
     )

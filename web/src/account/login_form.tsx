@@ -14,11 +14,25 @@ import { useTitle } from '../components/page_title'
 import { formatTime, toServerTime } from '../lib/format'
 import { focusElement } from '../lib/viewport'
 
+const FirstAdminHelp = ({ onSignIn }: { onSignIn: () => void }) => (
+  <div class="login-form">
+    <h1>Create the first admin</h1>
+    <p>This site has no admin yet, so only the owner of the server’s machine can use it. Run this on that machine:</p>
+    <pre>sudo kapacitor user add root -type admin</pre>
+    <p>For a container, run:</p>
+    <pre>docker exec -it CONTAINER kapacitor user add root -type admin</pre>
+    <div class="actions">
+      <Button primary label="Continue to sign in" onClick={onSignIn} />
+    </div>
+  </div>
+)
+
 /* `isFirstScreen` is true if the console has shown nothing else yet, so that reloading the page loses nothing. */
 export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
   const [name, setName] = useState('')
   const [password, setPassword] = useState('')
   const [staysSignedIn, setStaysSignedIn] = useState(false)
+  const [hasLogin, setHasLogin] = useState(false)
   const [runAction, error] = useAction()
   const wasSignedIn = currentUser.value?.['signed-in']
   const mayRead = !wasSignedIn || currentUser.value?.['may-read']
@@ -30,6 +44,7 @@ export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
     loginRequired.set(false)
     refetch()
   }
+  if (currentUser.value?.['has-admin'] === false && !wasSignedIn && !hasLogin) return <FirstAdminHelp onSignIn={() => setHasLogin(true)} />
   return (
     <form
       class="login-form"
@@ -75,7 +90,7 @@ export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
         <button type="submit" class="button primary">
           Sign in
         </button>
-        {wasSignedIn && mayRead && (
+        {currentUser.value?.['may-read'] && (
           <button type="button" class="button" onClick={() => loginRequired.set(false)}>
             Cancel
           </button>

@@ -89,21 +89,22 @@ export const requireLoginOn401 = (error: ApiError): never => {
 export async function loadCurrentUser(): Promise<void> {
   const response = await request<CurrentUser>('GET', '/me').catch(requireLoginOn401)
   currentUser.set(response)
-  signedOut.set(response.authentication && !response['signed-in'])
+  signedOut.set(!response['signed-in'] && !response['may-read'])
   loginRequired.set(signedOut.value)
 }
 
 const isTyping = (): boolean => !!document.activeElement?.matches('input:not([type=checkbox]), textarea, [contenteditable]')
 
-/* Finds out whether the server responds and still accepts the login. */
-export async function checkConnection(): Promise<void> {
+/* Finds out whether the server responds and still accepts the login. `wasRefused` says that a request has got 401, which a ping
+ * does not on a site that has the user `anonymous`. */
+export async function checkConnection(wasRefused = false): Promise<void> {
   const user = currentUser.value
   const options = { signal: AbortSignal.timeout(5000), cache: 'no-store', redirect: 'manual' } as const
   const response = await fetch(`${API_URL}/ping`, options).catch(() => undefined)
   if (user !== currentUser.value) return // The user has signed in meanwhile, so the response is about the previous login.
   if (response?.status === 204) {
     recordContact(response)
-    if (signedOut.value) await loadCurrentUser().catch(() => {}) // The user has signed in in another tab.
+    if (signedOut.value || wasRefused) await loadCurrentUser().catch(() => {}) // The user may have signed in or out in another tab.
   } else if (response && (response.status === 401 || response.type === 'opaqueredirect' || isRefusedByProxy(response))) {
     // The form must not take the focus from a user who is typing. The banner offers it instead.
     if (!signedOut.value && !isTyping() && user?.login !== 'proxy') loginRequired.set(true)

@@ -53,7 +53,7 @@ async function fetchEntry(key: string, entry: CacheEntry): Promise<void> {
     if (!body) persistEntry(key, entry)
   } catch (error) {
     const { status } = error as ApiError
-    if (status === 401) checkConnection()
+    if (status === 401) checkConnection(true)
     else if (status) entry.error = error as ApiError
     else entry.isStale = entry.value !== undefined // No response has arrived.
   }

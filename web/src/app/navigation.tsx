@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks'
 import { request, useOfflineReason } from '../api/client'
-import { currentUser, mayRespond } from '../api/session'
+import { currentUser, loginRequired, mayRespond } from '../api/session'
 import { type AlertList, type Handler, SILENCES_PATH, type SilenceList } from '../api/types'
 import { clearResponseCache, useResponse } from '../api/use_response'
 import { isServingMember, useMembers } from '../cluster/use_members'
@@ -104,10 +104,21 @@ export function NavBar({ isWide }: { isWide: boolean }) {
             Sign out
           </button>
         )}
+        {isWide && canSignIn() && (
+          <button type="button" class="link-button" onClick={() => loginRequired.set(true)}>
+            Sign in
+          </button>
+        )}
         <time>{time}</time>
       </span>
     </header>
   )
+}
+
+/* Returns whether the user sees the console as the user `anonymous`, and could have more permissions with a login. */
+function canSignIn(): boolean {
+  const user = currentUser.value
+  return !!user?.['has-admin'] && user['may-read'] && !user['signed-in']
 }
 
 /* Renders the navigation at the bottom of a phone's screen. */
@@ -140,6 +151,11 @@ export function MobileTabs() {
           {currentUser.value?.['signed-in'] && currentUser.value.login !== 'proxy' && (
             <button type="button" onClick={signOut}>
               Sign out {currentUser.value.name}
+            </button>
+          )}
+          {canSignIn() && (
+            <button type="button" onClick={() => loginRequired.set(true)}>
+              Sign in
             </button>
           )}
         </div>

@@ -2,6 +2,7 @@
  * caller, and compares the caller's permissions with the KAP_FOR_* flags of the route. */
 #include "api/http/authentication/auth.h"
 
+#include "api/http/authentication/guests.h"
 #include "api/http/authentication/jwt.h"
 #include "api/http/authentication/sso.h"
 #include "base/encoding/base64.h"
@@ -25,8 +26,7 @@ struct kap_auth {
     const struct kap_clock *clock;
     /* NULL unless single sign-on is enabled. */
     struct kap_sso *sso;
-    /* The configuration makes some users of single sign-on admins. */
-    bool has_sso_admins;
+    struct kap_guests *guests;
 };
 
 /* The result of authentication: who sent the request. */
@@ -342,11 +342,53 @@ static enum kap_access authorize(struct kap_request *rq, const struct caller *c)
 
 /* --- The access check --- */
 
-/* Returns whether this is a POST /users from this machine while there is no admin, which needs no credentials. */
-static bool makes_first_admin(struct kap_auth *a, struct kap_request *rq)
+/* Returns whether the route admits a caller without credentials who has the rights in `c`. */
+static bool admits_guest(const struct kap_auth *a, const struct kap_request *rq, const struct caller *c)
 {
-    return strcmp(kap_request_method(rq), "POST") == 0 && kap_str_is(get_resource_path(rq), "/users") &&
-           kap_request_is_local(rq) && !a->has_sso_admins && !kap_users_has_admin(a->users);
+    const unsigned route = kap_request_flags(rq);
+    if (route & KAP_FOR_ACCOUNTS)
+        return c->user.admin;
+    if (route & KAP_FOR_LOGIN)
+        return c->user.admin || c->user.permissions != KAP_PERMIT_NONE;
+    return may_call(rq, c) || (route & KAP_FOR_USERS && !kap_guests_site_has_admin(a->guests));
+}
+
+/* Lets the request continue with the rights of a guest (guests.h), and returns true, if these suffice. */
+static bool admit_as_guest(struct kap_auth *a, struct kap_request *rq)
+{
+    const struct caller c = { .user = kap_guests_get_rights(a->guests, rq) };
+    if (!admits_guest(a, rq, &c))
+        return false;
+    kap_request_set_user(rq, c.user.name, c.user.admin, &(struct kap_login){ .permissions = c.user.permissions });
+    if (!c.user.admin && !(kap_request_flags(rq) & (KAP_FOR_ANYBODY | KAP_FOR_USERS)))
+        kap_guests_record(a->guests, rq, true, kap_clock_wall(a->clock));
+    return true;
+}
+
+/* Returns whether the credentials are meant for somebody else, as when Telegraf sends its login for InfluxDB to all its
+ * URLs. Their sender is a guest. A token of this product, or the name of one of its users, is meant for it. */
+static bool are_foreign(struct kap_auth *a, struct kap_request *rq, const struct credentials *c)
+{
+    struct kap_user ignored;
+    return c->method != NAMED_TOKEN &&
+           (c->method != PASSWORD || kap_users_get(a->users, c->name, kap_request_arena(rq), &ignored, NULL) != KAP_OK);
+}
+
+/* Returns the reason for refusing a guest, followed by the command that gives it access. */
+static const char *explain_refusal(const struct kap_auth *a, struct kap_request *rq, const char *why)
+{
+    struct kap_arena *arena = kap_request_arena(rq);
+    const bool has_admin = kap_guests_site_has_admin(a->guests);
+    if (kap_request_is_sending(rq))
+        return kap_arena_printf(
+            arena, "%s: give this sender a token, from `%skapacitor token add NAME -permission %s`%s", why,
+            has_admin ? "" : "sudo ", kap_request_flags(rq) & KAP_FOR_SENDERS ? "post_alerts" : "write_points",
+            has_admin ? "" : " on the server's machine");
+    return has_admin ? why
+                     : kap_arena_printf(arena,
+                                        "%s: this site has no admin yet, so only the owner of the server's machine may "
+                                        "use it; create one there with `sudo kapacitor user add NAME -type admin`",
+                                        why);
 }
 
 /* Handles a failed authentication. It responds with 401, except that a KAP_FOR_LOGIN route continues without a user. */
@@ -392,19 +434,23 @@ static enum kap_access check_access(void *ctx, struct kap_request *rq, bool may_
     struct caller c = { 0 };
     if (kap_request_flags(rq) & KAP_FOR_LINKS)
         return KAP_ACCESS_GRANTED;
-    if (makes_first_admin(a, rq)) {
-        kap_request_set_user(rq, KAP_STR(""), false, &c.login);
-        return kap_request_is_relayed(rq)
-                   ? refuse(rq, 401,
-                            "the first admin is made on this machine itself, not by a web page or through a proxy: "
-                            "kapacitor user add NAME -type admin")
-                   : KAP_ACCESS_GRANTED;
-    }
     const struct credentials credentials = read_credentials(rq);
-    enum kap_access access = identify_caller(a, rq, credentials, may_wait, &c);
+    const bool is_foreign = are_foreign(a, rq, &credentials);
+    /* A foreign password is not verified, because that is slow, and delays the response. */
+    enum kap_access access = identify_caller(a, rq, credentials, may_wait && !is_foreign, &c);
+    const bool is_identified = access == KAP_ACCESS_GRANTED && c.login.kind != KAP_LOGIN_NONE;
+    /* A sender loses no data by a wrong password as long as it needs none. */
+    const bool is_guest = is_foreign ? !is_identified
+                                     : c.refusal && credentials.method == PASSWORD && kap_request_is_sending(rq);
+    if (is_guest && admit_as_guest(a, rq))
+        return KAP_ACCESS_GRANTED;
+    if (is_foreign && may_wait && access == KAP_ACCESS_DEFERRED)
+        access = identify_caller(a, rq, credentials, true, &c);
     if (c.refusal) {
         record_attempt(a, rq, &credentials, &c, KAP_LOGIN_RESULT_UNAUTHENTICATED);
-        return refuse_credentials(rq, c.refusal);
+        if (is_guest && is_foreign)
+            kap_guests_record(a->guests, rq, false, kap_clock_wall(a->clock));
+        return refuse_credentials(rq, is_foreign ? explain_refusal(a, rq, c.refusal) : c.refusal);
     }
     /* The check is deferred, or the route needs no login. */
     if (access != KAP_ACCESS_GRANTED || c.login.kind == KAP_LOGIN_NONE)
@@ -417,11 +463,12 @@ static enum kap_access check_access(void *ctx, struct kap_request *rq, bool may_
     return access;
 }
 
-struct kap_auth *kap_auth_new(struct kap_users *users, const struct kap_str *shared_secret,
+struct kap_auth *kap_auth_new(struct kap_users *users, struct kap_guests *guests, const struct kap_str *shared_secret,
                               const struct kap_clock *clock)
 {
     struct kap_auth *a = KAP_NEW(struct kap_auth);
     a->users = users;
+    a->guests = guests;
     kap_auth_set_secret(a, shared_secret);
     a->clock = clock;
     return a;
@@ -435,8 +482,7 @@ void kap_auth_set_secret(struct kap_auth *a, const struct kap_str *shared_secret
 void kap_auth_configure_sso(struct kap_auth *a, const struct kap_config *config)
 {
     a->sso = kap_sso_new(config);
-    a->has_sso_admins = kap_config_has_sso_admins(config);
-    if (!a->has_sso_admins)
+    if (!kap_config_has_sso_admins(config))
         kap_users_protect_last_admin(a->users);
 }
 

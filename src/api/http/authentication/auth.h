@@ -3,10 +3,9 @@
  * InfluxDB subscriptions (user "~subscriber"), session cookies (api/http/authentication/cookie.h) and single sign-on
  * (api/http/authentication/sso.h). Its error messages match Kapacitor 1.5.7.
  *
- * As long as there is no admin, a client on this machine can create one without credentials, by POST /users. Requests
- * from web pages and proxies cannot, because they may originate elsewhere.
+ * A caller without credentials has the rights of a guest (api/http/authentication/guests.h).
  *
- * All functions are thread-safe. The users and the shared secret are borrowed. */
+ * All functions are thread-safe. The users, the guests and the shared secret are borrowed. */
 #ifndef KAP_API_HTTP_AUTH_H
 #define KAP_API_HTTP_AUTH_H
 
@@ -16,10 +15,11 @@
 struct kap_users; /* Defined in config/definitions/users.h. */
 struct kap_auth;
 struct kap_config;
+struct kap_guests;
 
 /* Creates the access check. `shared_secret` verifies JSON web tokens. The caller frees the result, after the HTTP
  * server. */
-struct kap_auth *kap_auth_new(struct kap_users *users, const struct kap_str *shared_secret,
+struct kap_auth *kap_auth_new(struct kap_users *users, struct kap_guests *guests, const struct kap_str *shared_secret,
                               const struct kap_clock *clock);
 /* Replaces the secret that verifies JSON web tokens. Previous secrets must stay valid, because other threads may still
  * be using them. */

@@ -25,6 +25,13 @@ struct kap_host_access kap_api_get_access(const struct kap_api *api, const struc
                                      .ctx = api->topics };
 }
 
+bool kap_api_refuse_anonymous_change(struct kap_request *rq)
+{
+    if (kap_request_is_reader(rq))
+        kap_reply_error(rq, 403, "this definition may have keys, so changing it needs a login with the permission api");
+    return kap_request_is_reader(rq);
+}
+
 void kap_api_set_author(const struct kap_request *rq, json_t *definition, const char *key, bool is_acknowledgement)
 {
     KAP_AUTO_BUF struct kap_buf author = { 0 };

@@ -1,10 +1,12 @@
 /* /users: creates, lists, shows, changes and deletes the users who can log in to the API. config/definitions/users.h
- * stores them. The routes are for admins, except that the first admin can be created while there is none. */
+ * stores them. The routes are for admins. */
 #include "api/v1/accounts/users.h"
 
+#include "api/http/authentication/guests.h"
 #include "api/v1/accounts/broken_tokens.h"
 #include "api/v1/offline/recording.h"
 #include "base/memory/mem.h"
+#include "cluster/membership/cluster_api.h"
 #include "config/definitions/users.h"
 
 static void write_link(struct kap_json *j, const struct kap_user *u)
@@ -151,7 +153,7 @@ static bool check_name_and_password(struct kap_request *rq, struct kap_str name,
         kap_reply_error(rq, 400, "username is required");
     else if (!kap_user_name_valid(name))
         kap_reply_error(rq, 400, "username must contain only letters, numbers, '-', '.', '@' and '_'. %s", quoted.p);
-    else if (password.n == 0)
+    else if (password.n == 0 && !kap_str_is(name, KAP_ANONYMOUS))
         kap_reply_error(rq, 400, "password is required");
     else
         return true;
@@ -168,10 +170,7 @@ static void create_from_body(const struct kap_api *api, struct kap_request *rq, 
     if (!check_name_and_password(rq, u.name, password) || !read_admin(rq, body, &u.admin, &admin) ||
         !kap_body_read_permissions(rq, body, &u.permissions, &permissions))
         return;
-    /* A request without an admin's login gets here only while there is no admin yet. */
-    if (!u.admin && !kap_request_is_admin(rq))
-        kap_reply_error(rq, 403, "the first user must be of type admin");
-    else if (kap_users_create(api->users, &u, password, &err) == KAP_OK)
+    if (kap_users_create(api->users, &u, password, &err) == KAP_OK)
         reply_with_user(rq, &u);
     else
         kap_reply_error(rq,
@@ -181,11 +180,39 @@ static void create_from_body(const struct kap_api *api, struct kap_request *rq, 
                         "failed to create user: %s", err.msg);
 }
 
-static void create_user(void *ctx, struct kap_request *rq)
+/* Warns that the first admin has locked out the senders on the members' own machines. This member knows only its own.
+ */
+static void announce_first_admin(const struct kap_api *api, struct kap_request *rq)
+{
+    KAP_AUTO_BUF struct kap_buf senders = { 0 };
+    const struct kap_user anonymous = { .permissions = kap_users_get_anonymous_permissions(api->users) };
+    if ((kap_user_expand_permissions(&anonymous) & KAP_PERMIT_SEND) == KAP_PERMIT_SEND)
+        return;
+    (void)kap_guests_list(api->guests, KAP_GUEST_LOCAL_SENDER, kap_clock_wall(api->clock), &senders);
+    if (senders.n || kap_cluster_is_initialized(api->cluster))
+        kap_reply_header(rq, "X-Kapacitor-Warning",
+                         kap_arena_printf(kap_request_arena(rq),
+                                          "programs on %s are refused from now on, until each has a token: kapacitor "
+                                          "token add NAME -permission write_points (or post_alerts)",
+                                          senders.n ? "this machine have sent data without credentials, and"
+                                                    : "the members' machines that send data without credentials"));
+}
+
+/* Passes the body to `apply`, which creates or changes a user. */
+static void change_users(const struct kap_api *api, struct kap_request *rq,
+                         void (*apply)(const struct kap_api *api, struct kap_request *rq, const json_t *body))
 {
     json_auto_t *body = read_body(rq);
+    const bool lacked_admin = api->guests && !kap_guests_site_has_admin(api->guests);
     if (body)
-        create_from_body(ctx, rq, body);
+        apply(api, rq, body);
+    if (lacked_admin && kap_guests_site_has_admin(api->guests))
+        announce_first_admin(api, rq);
+}
+
+static void create_user(void *ctx, struct kap_request *rq)
+{
+    change_users(ctx, rq, create_from_body);
 }
 
 static void update_from_body(const struct kap_api *api, struct kap_request *rq, const json_t *body)
@@ -213,11 +240,8 @@ static void update_from_body(const struct kap_api *api, struct kap_request *rq, 
 
 static void update_user(void *ctx, struct kap_request *rq)
 {
-    if (!require_name(rq))
-        return;
-    json_auto_t *body = read_body(rq);
-    if (body)
-        update_from_body(ctx, rq, body);
+    if (require_name(rq))
+        change_users(ctx, rq, update_from_body);
 }
 
 static void delete_user(void *ctx, struct kap_request *rq)

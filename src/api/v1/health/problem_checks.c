@@ -12,7 +12,6 @@
 #include "base/daemon/shadow.h"
 #include "cluster/input/cluster_input.h"
 #include "cluster/membership/cluster.h"
-#include "cluster/membership/open_port.h"
 #include "config/certificates.h"
 #include "inputs/log/log.h"
 #include "net/influxdb/write_queue/queues.h"
@@ -245,7 +244,7 @@ static void check_server(struct check *c)
         kap_problem_raise(KAP_PROBLEM_DISK_FAILS, KAP_STR(""), "%s", disk.p);
     else if (api->input_log && kap_input_log_get_warning(api->input_log, &input))
         kap_problem_raise(KAP_PROBLEM_INPUT_LOG_INCOMPLETE, KAP_STR(""), "%s", input.p);
-    kap_cluster_check_open_port(api->cluster);
+    kap_problems_check_guests(api);
     kap_damage_each(raise_damage, NULL);
     kap_crash_notices_each(raise_crash, NULL);
     kap_certificates_each(api->certificates, check_certificate, c);

@@ -40,6 +40,8 @@ void kap_problems_check_silences(const struct kap_api *api);
 /* Raises problems for senders that are locked out, and for tokens in use that expire. Part of
  * kap_problems_run_checks(). */
 void kap_problems_check_tokens(const struct kap_api *api);
+/* Raises the problems about callers without credentials. Part of kap_problems_run_checks(). */
+void kap_problems_check_guests(const struct kap_api *api);
 
 /* Raises problems for this member's tasks that do not run, get no data or fail. Part of kap_problems_run_checks(). */
 void kap_problems_check_tasks(const struct kap_api *api);

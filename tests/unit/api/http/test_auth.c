@@ -3,6 +3,7 @@
 #include "client.h"
 
 #include "api/http/authentication/auth.h"
+#include "api/http/authentication/guests.h"
 #include "base/time/duration.h"
 #include "base/logging/log.h"
 #include "config/definitions/sessions.h"
@@ -15,6 +16,7 @@
 static struct kap_definitions *definitions;
 static struct kap_users *users;
 static struct kap_auth *auth;
+static struct kap_guests *guests;
 static struct kap_httpd *h;
 static uint16_t port;
 
@@ -87,7 +89,8 @@ static int start(void **cmocka_state)
                         &err),
        &err);
     OK(kap_users_grant_subscription(users, KAP_STR("abc"), KAP_STR("telegraf"), &err), &err);
-    auth = kap_auth_new(users, &(const struct kap_str){ "", 0 }, &kap_clock_system);
+    guests = kap_guests_new(users, false);
+    auth = kap_auth_new(users, guests, &(const struct kap_str){ "", 0 }, &kap_clock_system);
     h = kap_httpd_new(&(struct kap_httpd_options){ .bind_address = KAP_STR("127.0.0.1:0"), .log_requests = true });
     kap_httpd_add(h, routes, NULL);
     kap_auth_install(auth, h);
@@ -100,6 +103,7 @@ static int stop(void **cmocka_state)
 {
     kap_httpd_free(h);
     kap_auth_free(auth);
+    kap_guests_free(guests);
     kap_users_free(users);
     kap_definitions_memory_free(definitions);
     return 0;
@@ -265,16 +269,14 @@ static void keep_user(void *ctx, enum kap_log_level level, int64_t time_ns, cons
     }
 }
 
-TEST_WITH(the_first_admin_comes_from_no_page_and_no_proxy, start, stop)
+/* tests/e2e/access/test_guests.py has the requests of other processes. */
+TEST_WITH(without_an_admin_this_process_itself_may_only_send, start, stop)
 {
-    static const char *const between[] = { "X-Forwarded-For: 10.0.0.1\r\n", "X-Forwarded-Proto: https\r\n",
-                                           "Forwarded: for=10.0.0.1\r\n",   "Origin: http://127.0.0.1\r\n",
-                                           "Sec-Fetch-Site: none\r\n",      "sec-fetch-mode: cors\r\n" };
     struct kap_error err;
     OK(kap_users_drop(users, KAP_STR("root"), &err), &err);
-    for (size_t i = 0; i < KAP_COUNT(between); i++)
-        CALLS(port, "POST", "/kapacitor/v1/users", between[i], "x", 401, NULL);
-    CALLS(port, "POST", "/kapacitor/v1/users", NULL, "x", 200, "worker x");
+    CALLS(port, "POST", "/kapacitor/v1/users", NULL, "x", 401, NULL);
+    CALLS(port, "POST", "/write?db=d", NULL, "m v=1", 200, "later");
+    CALLS(port, "POST", "/write?db=d", "X-Forwarded-Proto: https\r\n", "m v=1", 401, NULL);
 }
 
 TEST_WITH(the_access_log_names_the_user_and_no_password, start, stop)

@@ -1,0 +1,46 @@
+/* The callers without credentials, here called *guests*. They may do the following:
+ *
+ * - While the site has no admin, its *owner* may do everything. That is a loopback connection of root, the server's
+ *   account or its group (base/network/socket_owner.h).
+ * - Until then, every other loopback connection may write points and post alerts, since Telegraf and Prometheus run
+ *   under accounts of their own. A request with the headers of a proxy does not count as one from loopback.
+ * - Everybody has the permissions of the user `anonymous`, if the site has one.
+ *
+ * The server remembers the addresses of guests in memory, so that it can say who still needs a token. Thread-safe. */
+#ifndef KAP_API_HTTP_GUESTS_H
+#define KAP_API_HTTP_GUESTS_H
+
+#include "api/http/httpd.h"
+#include "config/definitions/users.h"
+
+struct kap_guests;
+
+/* Creates the record of guests. `users` is borrowed. `has_sso_admins` says that single sign-on provides admins. */
+struct kap_guests *kap_guests_new(struct kap_users *users, bool has_sso_admins);
+void kap_guests_free(struct kap_guests *g); /* Accepts NULL. */
+
+/* Returns whether the site has an admin, which ends the rights of loopback connections. */
+bool kap_guests_site_has_admin(const struct kap_guests *g);
+/* Returns whether the request writes points, posts alerts or pings a heartbeat. */
+bool kap_request_is_sending(const struct kap_request *rq);
+/* Returns what the caller may do as a guest. The result has no name, and is an admin if the caller is the owner. */
+struct kap_user kap_guests_get_rights(const struct kap_guests *g, struct kap_request *rq);
+/* Records that a guest's request was accepted or refused. */
+void kap_guests_record(struct kap_guests *g, const struct kap_request *rq, bool is_accepted, int64_t wall_ns);
+
+enum kap_guest_kind {
+    /* It has been accepted within a day. */
+    KAP_GUEST_ACCEPTED,
+    /* It has sent data from this machine within a day. */
+    KAP_GUEST_LOCAL_SENDER,
+    /* Its data are refused, although they used to be accepted or come from this machine. */
+    KAP_GUEST_LOCKED_OUT,
+    /* Its data keep being refused, and it has never been accepted. */
+    KAP_GUEST_STRANGER,
+};
+
+/* Appends the addresses of such guests, as in "10.0.0.7, 10.0.0.8 and 3 more". Appends nothing if there is none.
+ * Returns the longest time from a first refusal to the latest one among them. */
+int64_t kap_guests_list(struct kap_guests *g, enum kap_guest_kind kind, int64_t wall_ns, struct kap_buf *out);
+
+#endif

@@ -1,0 +1,45 @@
+/* Raises the problems about callers without credentials (api/http/authentication/guests.h). */
+#include "api/v1/health/problem_checks.h"
+
+#include "api/http/authentication/guests.h"
+#include "base/daemon/problems.h"
+#include "base/time/duration.h"
+
+/* A sender that is being given its token causes no alert. */
+#define ALERT_AFTER_REFUSALS_NS (30 * KAP_S)
+
+static void check_anonymous(const struct kap_api *api, int64_t now_ns)
+{
+    KAP_AUTO_BUF struct kap_buf callers = { 0 }, permissions = { 0 };
+    const char *names[KAP_PERMISSIONS];
+    const size_t n = kap_permission_names(kap_users_get_anonymous_permissions(api->users), names);
+    if (n == 0)
+        return;
+    for (size_t i = 0; i < n; i++)
+        kap_buf_addf(&permissions, "%s%s", i ? ", " : "", names[i]);
+    (void)kap_guests_list(api->guests, KAP_GUEST_ACCEPTED, now_ns, &callers);
+    kap_problem_raise(KAP_PROBLEM_API_IS_OPEN, KAP_STR(""),
+                      "everybody has the permissions of the user anonymous (%s); callers without credentials within a "
+                      "day, since this member's start: %s",
+                      permissions.p, callers.n ? callers.p : "none");
+}
+
+void kap_problems_check_guests(const struct kap_api *api)
+{
+    KAP_AUTO_BUF struct kap_buf locked_out = { 0 }, strangers = { 0 };
+    if (!api->guests)
+        return;
+    const int64_t now_ns = kap_clock_wall(api->clock);
+    const int64_t refused_for_ns = kap_guests_list(api->guests, KAP_GUEST_LOCKED_OUT, now_ns, &locked_out);
+    (void)kap_guests_list(api->guests, KAP_GUEST_STRANGER, now_ns, &strangers);
+    if (locked_out.n)
+        kap_problem_raise(KAP_PROBLEM_LOGIN_MISSING, KAP_STR(""),
+                          "points, alerts or pings from %s are refused, because they have no credentials",
+                          locked_out.p);
+    if (refused_for_ns >= ALERT_AFTER_REFUSALS_NS)
+        kap_problem_limit_delay(KAP_PROBLEM_LOGIN_MISSING, KAP_STR(""), 0);
+    if (strangers.n)
+        kap_problem_raise(KAP_PROBLEM_STRANGER_REFUSED, KAP_STR(""),
+                          "points, alerts or pings from %s are refused, because they have no credentials", strangers.p);
+    check_anonymous(api, now_ns);
+}
