@@ -4746,7 +4746,7 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}
     Unauthorized:
-      description: 'Only with auth-enabled: no credentials, or wrong ones.'
+      description: 'No credentials, or wrong ones.'
       content:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}
@@ -6456,7 +6456,8 @@ components:
       type: object
       required: [authentication, signed-in, login, may-change, may-respond, may-read]
       properties:
-        authentication: {type: boolean, description: 'false: the server has no users.'}
+        authentication: {type: boolean, description: 'false: the caller is the owner of a site without an admin, and needs no login.'}
+        has-admin: {type: boolean}
         signed-in: {type: boolean}
         name: {type: string}
         admin: {type: boolean}
