@@ -154,7 +154,9 @@ static enum kap_status check_http(const struct kap_config *c, struct kap_error *
     KAP_AUTO_BUF struct kap_buf priorities = { 0 };
     if (http->https_enabled && kap_config_tls_priorities(kap_config_section(c, "tls"), &priorities, err) != KAP_OK)
         return kap_wrap(err, "[tls]");
-    if (http->auth_enabled && kap_config_has_key(c, "http", "auth-enabled") && auth->meta_addr.n > 0)
+    /* InfluxData's Kapacitor ignores [auth] without this key, so a migrated file may have any values there. */
+    const bool asks_for_logins = http->auth_enabled && kap_config_has_key(c, "http", "auth-enabled");
+    if (asks_for_logins && auth->meta_addr.n > 0)
         return kap_fail(
             err, KAP_EINVAL,
             "%s: [auth] meta-addr: users of InfluxDB Enterprise's meta nodes are not supported; leave it empty and "
@@ -166,7 +168,7 @@ static enum kap_status check_http(const struct kap_config *c, struct kap_error *
                         "[sso] needs user-header and trusted-proxies in [http], and no auth-enabled = false");
     if (auth->first_admin.n > 0 && auth->first_admin_password.n == 0)
         return kap_fail(err, KAP_EINVAL, "[auth] first-admin needs first-admin-password, or first-admin-password-file");
-    if (http->auth_enabled && (auth->bcrypt_cost < 4 || auth->bcrypt_cost > 31))
+    if (asks_for_logins && (auth->bcrypt_cost < 4 || auth->bcrypt_cost > 31))
         return kap_fail(err, KAP_EINVAL, "[auth] bcrypt-cost must be from 4 to 31, not %lld",
                         (long long)auth->bcrypt_cost);
     if (http->max_write_bytes <= 0 || http->max_connections <= 0)

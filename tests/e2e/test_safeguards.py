@@ -11,7 +11,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, requires, wait_for  # noqa: E402
+from cluster import Cluster, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 FIRST_ADMIN = '[auth]\nbcrypt-cost = 4\nfirst-admin = "root"\nfirst-admin-password = "password"\n'

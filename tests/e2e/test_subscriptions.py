@@ -82,7 +82,8 @@ def influx_name(influx):
 
 
 def destinations(influx):
-    return {k[2]: v for k, v in influx.subscriptions().items() if k[0] == 'd'}
+    """Returns the mode and the URLs of each subscription, without their tokens."""
+    return {k[2]: (mode, [re.sub('//.*@', '//', url) for url in urls]) for k, (mode, urls) in influx.subscriptions().items() if k[0] == 'd'}
 
 
 def host_is_gone(influx, a, c):

@@ -89,10 +89,10 @@ class Member(Host):
     def call(self, method: str, path: str, body: Any = None, **more: Any) -> tuple[int, str]:
         return call(self.address, method, path, body, **more)
 
-    def call_locally(self, method: str, path: str, body: Any = None) -> tuple[int, str]:
-        """Makes the request from the member's own machine."""
+    def call_locally(self, method: str, path: str, body: Any = None, **more: Any) -> tuple[int, str]:
+        """Makes the request from the member's own machine, as its owner."""
         with ThreadPoolExecutor(1, initializer=enter_network, initargs=(self.network.namespace(self.name),)) as thread:
-            return thread.submit(call, '127.0.0.1', method, path, body).result()
+            return thread.submit(call, '127.0.0.1', method, path, body, **more).result()
 
     def run(self, program: str, *args: str) -> subprocess.CompletedProcess[str]:
         """What an operator types on that machine."""

@@ -150,8 +150,7 @@ static void check_ids(struct validation *v, struct known_alert *own, const char 
         return;
     own->has_id_warning = true;
     v->subject = (struct subject){ "task", own->task, own->outline->line, own->outline->character };
-    validation_warn(v, "shared-id",
-                    "%s %s has the same event IDs in the topic %s, so the two are one alert; %s",
+    validation_warn(v, "shared-id", "%s %s has the same event IDs in the topic %s, so the two are one alert; %s",
                     is_same_task ? "another node of" : "the task", task, other->topic.p,
                     is_same_task ? "give each its own id()" : "add {{ .TaskName }} to id()");
 }

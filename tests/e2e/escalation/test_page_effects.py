@@ -213,10 +213,9 @@ class PageEffects(unittest.TestCase):
         self.assertEqual(self.plan({'people/ben.json': by_day})[0], {'disk:pg7', 'load', 'opsgenie:orders'})
 
     def test_a_reader_may_plan(self):
-        self.server.post('/users', {'name': 'root', 'password': 'password', 'type': 'admin'})
         self.server.post('/users', {'name': 'eva', 'password': 'password', 'permissions': ['read_api']})
+        self.server.post('/users', {'name': 'root', 'password': 'password', 'type': 'admin'})
         self.server.stop()
-        self.server.config.write_text(self.server.config.read_text().replace('[http]\n', '[http]\nauth-enabled = true\n'))
         self.server.start()
         arguments = 'POST', '/kapacitor/v1/definitions/plan', {'handlers': {'ops/page': None}}
         self.assertEqual(self.server.request(*arguments)[0], 401)

@@ -67,7 +67,7 @@ class Site:
         self.fleet.start()
 
     def post_definition(self, path: str, body: dict) -> None:
-        status, text = self.members[0].call('POST', API + path, body, timeout=60)
+        status, text = self.members[0].call_locally('POST', API + path, body, timeout=60)
         if status != 200:
             raise Broken(f'{body["id"]} is not defined: {status} {text}')
 
