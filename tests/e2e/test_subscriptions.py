@@ -9,6 +9,7 @@ Loopback only; everything lives below one temporary folder.
 import base64
 import json
 import pathlib
+import re
 import signal
 import socket
 import ssl

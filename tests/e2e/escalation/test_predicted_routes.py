@@ -107,6 +107,8 @@ def list_predicted(route):
 class PredictedRoutes(unittest.TestCase):
     def setUp(self):
         self.server, = self.enterContext(Cluster(BUILD, ('a',))).start().members
+        # The server's problems would go to one of the schedules, and be combined with its pages.
+        self.server.post('/alerts/topics/kapacitor/handlers', {'id': 'drop', 'kind': 'publish', 'options': {'topics': []}})
         self.received = []
         self.endpoint = Endpoint(lambda r: self.received.append((json.loads(r.body)['message'], r.path[1:].split('?')[0])) or 200)
         self.addCleanup(self.endpoint.close)
