@@ -23,6 +23,7 @@ struct kap_client {
     char *public_url;   /* The base URL without credentials, for error messages. */
     long timeout_ms;    /* Time limit of a request, or 0 for none. */
     char release[16];   /* The server's release, such as "0.7.0", if a response has named one of ours. */
+    bool has_token;     /* The requests have a bearer token. */
     bool has_response;  /* The server has responded to a request that is not streamed. */
 };
 
@@ -83,13 +84,27 @@ const char *kap_client_get_url(const struct kap_client *c)
     return c->public_url;
 }
 
+static bool has_login_in_url(const struct kap_client *c)
+{
+    return kap_url_split(kap_str(c->base)).login.n || strstr(c->query, "?u=") || strstr(c->query, "&u=");
+}
+
 void kap_client_set_token(struct kap_client *c, struct kap_str token)
 {
-    if (!token.n || kap_url_split(kap_str(c->base)).login.n || strstr(c->query, "?u=") || strstr(c->query, "&u="))
+    if (!token.n || has_login_in_url(c))
         return;
+    c->has_token = true;
     KAP_AUTO_FREE char *text = kap_strndup(token.p, token.n);
     curl_easy_setopt(c->curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
     curl_easy_setopt(c->curl, CURLOPT_XOAUTH2_BEARER, text);
+}
+
+void kap_client_set_login(struct kap_client *c, const char *name, const char *password)
+{
+    if (c->has_token || has_login_in_url(c))
+        return;
+    curl_easy_setopt(c->curl, CURLOPT_USERNAME, name);
+    curl_easy_setopt(c->curl, CURLOPT_PASSWORD, password);
 }
 
 void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns)

@@ -24,6 +24,8 @@ const char *kap_client_get_url(const struct kap_client *c);
 /* Sends the bearer token with each request, unless the URL has credentials. The token is not sent to other hosts after
  * a redirect. */
 void kap_client_set_token(struct kap_client *c, struct kap_str token);
+/* Sends this login with each later request, unless the client has a token or a URL with credentials. */
+void kap_client_set_login(struct kap_client *c, const char *name, const char *password);
 /* Sets the time limit of each request. For kap_client_follow() and kap_client_follow_post() it limits only connecting,
  * and for kap_client_download() also the time without data. The default, 0, means no limit. */
 void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns);

@@ -2,6 +2,7 @@
 
 Everything listens on 127.0.0.1 and lives below one temporary folder; whatever was started here is stopped here.
 """
+import base64
 import collections
 import fcntl
 import http.client
@@ -16,6 +17,7 @@ import subprocess
 import tempfile
 import threading
 import time
+import urllib.parse
 
 import evidence
 from endpoint import Endpoint
@@ -132,6 +134,7 @@ def require_preloaded_libraries(command):
 
 class Member:
     """One kapacitord process with its own folder, ports and hostname."""
+    login = ''  # USER:PASSWORD for its requests and clients, which need one once the site has an admin
 
     def __init__(self, build, folder, hostname, config='', ports=None):
         self.build, self.hostname = pathlib.Path(build).resolve(), hostname
@@ -255,9 +258,10 @@ data_dir = "{self.folder}/data"
         """Status and body; JSON objects are sent as such."""
         if isinstance(body, (dict, list)):
             body = json.dumps(body)
+        login = {'Authorization': 'Basic ' + base64.b64encode(self.login.encode()).decode()} if self.login else {}
         connection = self.connect(timeout)
         try:
-            connection.request(method, path, body, headers or {})
+            connection.request(method, path, body, login | (headers or {}))
             answer = connection.getresponse()
             return answer.status, answer.read().decode(errors='replace')
         finally:
@@ -293,7 +297,8 @@ data_dir = "{self.folder}/data"
 
     def client(self, program, *args, check=True):
         """Runs a client program against this member: exit code, standard output and error together."""
-        done = subprocess.run([self.build / 'cmd' / program, '-url', self.url, *args], capture_output=True,
+        url = self.url.replace('//', f'//{urllib.parse.quote(self.login, safe=":")}@') if self.login else self.url
+        done = subprocess.run([self.build / 'cmd' / program, '-url', url, *args], capture_output=True,
                               text=True, timeout=60, stdin=subprocess.DEVNULL)
         if check and done.returncode != 0:
             raise Failed(f'{program} {" ".join(map(str, args))}: exit {done.returncode}: {done.stdout}{done.stderr}')
@@ -376,6 +381,11 @@ class Cluster:
             self.members[0].post('/cluster/members', {'rpc-address': other.rpc_address}, timeout=60)
         self.wait_alive()
         return self
+
+    def log_in(self, login):
+        """Makes later requests to all members use USER:PASSWORD, or with '' no login."""
+        for member in self.members:
+            member.login = login
 
     def wait_alive(self, members=None, seconds=15):
         members = members or self.members

@@ -842,9 +842,8 @@ def require_logins(scene):
     first = scene.first
     scene.start()
     first.post('/users', {'name': 'root', 'password': 'password', 'type': 'admin'})
-    admin = first.post('/tokens', {'name': 'admin', 'user': 'root', 'permissions': ['admin']})['token']
-    edit_config(first, '[http]', '[http]\nauth-enabled = true')
-    restart(first)
+    login = {'Authorization': 'Token root:password'}
+    admin = first.post('/tokens', {'name': 'admin', 'permissions': ['admin']}, headers=login)['token']
     request = first.request
     first.request = lambda method, path, body=None, **options: request(method, path, body, {'Authorization': f'Bearer {admin}'})
     scene.enter_context(unittest.mock.patch.dict(os.environ, KAPACITOR_TOKEN=admin))

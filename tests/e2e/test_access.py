@@ -27,6 +27,7 @@ RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 and pathlib.P
 API = '/kapacitor/v1'
 RUNS = "stream|from()|alert().crit(lambda: TRUE).exec('/bin/true')"
 WRITES = "stream|from()|alert().crit(lambda: TRUE).log('/tmp/never')"
+ANONYMOUS = {'name': 'anonymous', 'permissions': ['api']}  # Requests through a proxy are not the owner's.
 HARMLESS = "stream|from()|alert().crit(lambda: TRUE).topic('t')"
 
 
@@ -140,6 +141,7 @@ class Pages(WithServer):
 
     def test_the_page_of_a_proxy_and_a_listed_one_work(self):
         b, site = chromium(), Site(self.server)
+        self.server.post('/users', ANONYMOUS)
         page = f'http://server.tools.example:{site.port}'
         b.open(page)
         answer = b.eval(fetches(f'/proxy{API}/tasks', method='POST', body=json.dumps(task('proxied', HARMLESS)), headers={'Content-Type': 'application/json'}))
@@ -157,6 +159,10 @@ class Pages(WithServer):
 
 class Origins(WithServer):
     """The same rules without a browser."""
+
+    def setUp(self):
+        super().setUp()
+        self.server.post('/users', ANONYMOUS)
 
     def test_headers(self):
         here = f'http://127.0.0.1:{self.server.http}'

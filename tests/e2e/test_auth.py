@@ -92,8 +92,6 @@ class Guarded(unittest.TestCase):
 
 class Users(Guarded):
     def test_the_first_admin_and_no_other_comes_without_credentials(self):
-        self.refused(401, 'unable to parse authentication credentials', 'GET', '/tasks')
-        self.refused(403, 'the first user must be of type admin', 'POST', '/users', None, {'name': 'a', 'password': 'b'})
         self.assertEqual(self.create_admin(), {'link': {'rel': 'self', 'href': '/kapacitor/v1/users/root'}, 'name': 'root',
                                                'type': 'admin', 'permissions': []})
         self.refused(401, 'unable to parse authentication credentials', 'POST', '/users', None,
@@ -104,7 +102,7 @@ class Users(Guarded):
         self.create_admin()
         self.create('bob', 'api')
         self.assertEqual(self.ask('GET', '/me')[1] | {'rights': 0}, {
-            'authentication': True, 'signed-in': False, 'name': '', 'admin': False, 'may-change': False, 'may-read': False,
+            'authentication': True, 'has-admin': True, 'signed-in': False, 'name': '', 'admin': False, 'may-change': False, 'may-read': False,
             'may-respond': False, 'login': '', 'rights': 0})
         self.refused(401, 'the name or the password is wrong', 'POST', '/login', None, {'name': 'bob', 'password': 'no'})
         connection = self.server.connect(10)
@@ -278,6 +276,7 @@ class Users(Guarded):
                 self.assertEqual(got, status, (kind, token))
 
     def test_a_large_body_without_credentials_is_not_kept(self):
+        self.create_admin()
         status = pathlib.Path(f'/proc/{self.server.process.pid}/statm')
         before = int(status.read_text().split()[1]) * 4096
         connection = http.client.HTTPConnection('127.0.0.1', self.server.http, timeout=20)
@@ -335,7 +334,7 @@ class InACluster(Guarded):
         self.create_admin()
         subprocess.run([BUILD / 'cmd/kapacitor-ctl', '-url', f'http://root:toor-toor@127.0.0.1:{a.http}', 'member', 'add',
                         b.rpc_address], check=True, timeout=30)
-        wait_for('the other knows the user', lambda: self.ask('GET', '/tasks', ('root', 'toor-toor'), member=b)[0] == 200)
+        wait_for('the other knows the user', lambda: self.ask('GET', '/users/root', ('root', 'toor-toor'), member=b)[0] == 200)
         self.ask('PATCH', '/users/root', ('root', 'toor-toor'), {'password': 'changed-password'}, member=b)
         wait_for('the change comes back', lambda: self.ask('GET', '/tasks', ('root', 'changed-password'))[0] == 200)
         self.assertEqual(self.ask('GET', '/tasks', ('root', 'toor-toor'))[0], 401)

@@ -32,7 +32,7 @@ class Screen:
             self.b.until('document.activeElement.matches("input[autocomplete=username]")', 15)
             self.b.type(user)
             self.b.press('Tab')
-            self.b.type('secret\n')
+            self.b.type('a-secret\n')
         self.b.sees(*texts)
 
     def set_input(self, name, value):

@@ -83,7 +83,8 @@ class Apply(unittest.TestCase):
         self.dir = cluster.folder / 'site'
 
     def run_client(self, *args, code=0, url=None):
-        done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', url or self.server.url, *args], capture_output=True, text=True, timeout=60)
+        url = url or self.server.url.replace('//', f'//{self.server.login}@' if self.server.login else '//')
+        done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', url, *args], capture_output=True, text=True, timeout=60)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done
 
@@ -273,7 +274,8 @@ class Apply(unittest.TestCase):
             return [(user['type'], user['permissions']) for user in self.server.get('/users')['users']]
 
         admin = {'type': 'admin', 'permissions': ['api'], 'password': 'a long secret'}
-        self.apply({'users/ann.yaml': admin, 'users/ben.yaml': admin})
+        self.apply({'users/ann.yaml': admin, 'users/ben.yaml': admin, 'tasks/a.tick': DBRP + ALERT.format(1)})
+        self.server.login = 'ben:a long secret'
         emptied = {'users/ann.yaml': {'name': 'ann'}, 'users/ben.yaml': {}, 'tasks/a.tick': DBRP + ALERT.format(1)}
         self.assertIn('"permissions" is not in the file, but keeps its value', self.apply(emptied))
         self.assertEqual(list_rights(), [('admin', ['api'])] * 2)
@@ -453,7 +455,11 @@ class RandomEdits(unittest.TestCase):
             server.client('kapacitor', 'apply', '-prune-all', folder)
             self.assertIn('0 to be added, 0 to be changed, 0 to be removed', server.client('kapacitor', 'apply', '-prune-all', '-plan', folder)[1])
 
-        self.check_edits(lambda server, folder: server.start().client('kapacitor', 'apply', folder), update, has_access_files=True)
+        def start(server, folder):
+            server.start().client('kapacitor', 'apply', folder)
+            server.login = 'admin:a long secret'
+
+        self.check_edits(start, update, has_access_files=True)
 
     def test_load_directory(self):
         def start(server, folder):

@@ -475,10 +475,9 @@ class Notifications(Scene):
 class Credentials(Scene):
     def setUp(self):
         self.start('[auth]\nbcrypt-cost = 4\nfirst-admin = "root"\nfirst-admin-password = "first-password"\n')
-        wait_for('the admin exists', lambda: self.member.get('/users/root'))
-        self.member.post('/users', {'name': 'ben', 'password': 'password', 'type': 'normal', 'permissions': ['all']})
-        edit_config(self.member, '[http]', '[http]\nauth-enabled = true')
-        restart(self.member)
+        ben = {'name': 'ben', 'password': 'password', 'type': 'normal', 'permissions': ['all']}
+        wait_for('the admin exists', lambda: 'the first admin was created' in self.member.log.read_text())
+        self.assertEqual(self.get_status_code('root:first-password', 'POST', '/users', ben), 200)
 
     def run_as_admin(self, *args, code=0):
         return self.run_client('-url', self.member.url.replace('//', '//root:first-password@'), *args, code=code)

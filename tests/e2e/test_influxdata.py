@@ -4,6 +4,7 @@ programs need. Debian has neither program.
 
 usage: test_influxdata.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
 """
+import base64
 import gzip
 import json
 import pathlib
@@ -22,7 +23,8 @@ SERVER = {'User-Agent': 'KapacitorClient', 'Content-Type': 'application/json', '
 PAGE = {'User-Agent': 'Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) HeadlessChrome/156.0.0.0 Safari/537.36',
         'Accept': 'application/json, text/plain, */*', 'Accept-Encoding': 'gzip, deflate, br, zstd', 'Accept-Language': 'en-US,en;q=0.9',
         'Content-Type': 'application/json;charset=UTF-8', 'Origin': 'http://127.0.0.1:8888', 'Referer': 'http://127.0.0.1:8888/sources/1/alert-rules',
-        'Sec-Fetch-Dest': 'empty', 'Sec-Fetch-Mode': 'cors', 'Sec-Fetch-Site': 'same-origin', 'X-Forwarded-For': '127.0.0.1'}
+        'Sec-Fetch-Dest': 'empty', 'Sec-Fetch-Mode': 'cors', 'Sec-Fetch-Site': 'same-origin', 'X-Forwarded-For': '127.0.0.1',
+        'Authorization': 'Basic ' + base64.b64encode(b'chronograf:a password').decode()}
 SHOWN = 'dot-view=attributes&replay-id=&script-format=formatted'
 RULE = '''var groupBy = ['host']
 
@@ -104,6 +106,12 @@ class Telegraf(WithServer):
 
 
 class Chronograf(WithServer):
+    @classmethod
+    def setUpClass(cls):
+        """The requests of its page have a proxy's headers, and so need the login that its form takes."""
+        super().setUpClass()
+        cls.server.post('/users', {'name': 'chronograf', 'password': 'a password', 'permissions': ['all']})
+
     def test_a_rule_is_listed_changed_and_deleted(self):
         rule = self.define('chronograf-v1-a')
         path = '/kapacitor/v1/tasks/chronograf-v1-a'

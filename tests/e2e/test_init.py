@@ -158,7 +158,7 @@ class ThreeMachines(unittest.TestCase):
 
         login = {'Authorization': 'Basic ' + base64.b64encode(b'root:' + re.search(r'password: (\w+)', output)[1].encode()).decode()}
         for member in members:
-            wait_for('the admin is known', lambda m=member: m.request('GET', '/kapacitor/v1/users', None, login)[0] == 200)
+            wait_for('the admin is known', lambda m=member: m.request('GET', '/kapacitor/v1/users/root', None, login)[0] == 200)
             self.assertEqual(len(json.loads(member.request('GET', '/kapacitor/v1/cluster', None, login)[1])['members']), 3)
             self.check_routes(member)
             self.assertNotRegex(member.tail(10000), 'lvl=warn.*service=config')

@@ -9,6 +9,7 @@ import hashlib
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import ssl
@@ -95,13 +96,17 @@ class Moving(unittest.TestCase):
         cluster = self.members('one', 'two')
         for member, version in zip(cluster.members, ('1.5.7', '1.8')):
             move_in(member, version)
-        cluster.start()
         two = cluster.members[1]
+        reset = subprocess.run([BUILD / 'cmd/kapacitord', 'reset-admin', '-config', two.config, 'root'], capture_output=True, text=True, check=True)
+        two.login = 'root:' + re.search('[0-9a-f]{32}', reset.stdout)[0]  # The store of 1.8 has an admin.
+        cluster.start()
         self.check_all(two)
         users = {u['name']: (u['type'], u['permissions']) for u in two.get('/users')['users']}
-        self.assertEqual(users, {'root': ('admin', []), 'grafana': ('normal', ['api', 'write_points', 'exec_api'])})
+        self.assertEqual(users, {'anonymous': ('normal', ['write_points', 'post_alerts']), 'root': ('admin', []), 'grafana': ('normal', ['api', 'write_points', 'exec_api'])})
         many = two.get('/alerts/topics/many/events')['events']
         self.assertEqual((len(many), sum(e['state']['level'] == 'WARNING' for e in many)), (500, 1))
+        cluster.members.reverse()  # The server with an admin adds the other one.
+        cluster.log_in(two.login)
         cluster.join()
         for member in cluster.members:
             wait_for('three tasks, once each', lambda m=member: len(m.get('/tasks')['tasks']) == 3)

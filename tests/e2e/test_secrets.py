@@ -158,7 +158,7 @@ class Secrets(unittest.TestCase):
         command = ['prlimit', '--core=0', 'env', *clouds, *server.command()]
         server.command = lambda: command
         server.start()
-        wait_for('the admin exists', lambda: self.request(self.admin, 'GET', '/kapacitor/v1/users')[0] == 200)
+        wait_for('the admin exists', lambda: self.server.request('GET', '/kapacitor/v1/users')[0] == 401)
         self.post('/users', {'name': 'reader', 'password': 'password', 'permissions': ['read_api']})
 
     def request(self, login, method, path, body=None):

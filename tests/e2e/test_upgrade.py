@@ -101,6 +101,7 @@ class Sample:
             shutil.copytree(self.folder / member.hostname / 'data', member.folder / 'data')
             for file in (member.folder / 'data').rglob('*'):
                 os.utime(file)  # libfaketime shifts the times of files too.
+        self.site.cluster.log_in(f'root:{PASSWORD}')
         self.site.alerts.load(self.facts['alerts'], self.site.members)
         for value, at in self.facts.get('kafka', ()):
             self.site.send_to_kafka(value, at)
@@ -278,7 +279,7 @@ class Upgrade(unittest.TestCase):
             self.assertEqual(moved.get('/tasks/high-v')['vars']['limit']['value'], 5)
             self.assertEqual(len(moved.get('/alerts/topics/everything/events?min-level=OK')['events']), 3)  # by its handler
             self.assertEqual([s['comment'] for s in moved.get('/alerts/silences')['silences']], ['no z'])
-            self.assertEqual([u['name'] for u in moved.get('/users')['users']], ['ann'])
+            self.assertEqual([u['name'] for u in moved.get('/users')['users']], ['ann', 'anonymous'])
             self.assertEqual(moved.get('/config/slack')['elements'][0]['options']['channel'], '#night')
             moved.post('/replays', {'id': 'again', 'recording': 'some', 'task': 'sums', 'clock': 'fast', 'recording-time': True})
             wait_for('the recording can be replayed', lambda: moved.get('/replays/again')['status'] == 'finished')

@@ -305,6 +305,9 @@ static enum kap_status save_user(struct kap_client *c, const struct definition_s
     if (password)
         json_object_set(body, "password", password);
     enum kap_status st = kap_client_call_json(c, is_new ? "POST" : "PATCH", is_new ? "/users" : path, body, NULL, err);
+    /* The first admin ends the rights of the machine's owner, who continues as that admin. */
+    if (st == KAP_OK && json_is_string(password) && kap_str_is(kap_json_get_str(body, "type"), "admin"))
+        kap_client_set_login(c, f->id, json_string_value(password));
     /* An update with the type admin clears the permissions, whereas a new admin keeps them. */
     if (st == KAP_OK && !is_new && kap_str_is(kap_json_get_str(body, "type"), "admin") &&
         json_array_size(json_object_get(body, "permissions")) > 0) {
@@ -316,8 +319,7 @@ static enum kap_status save_user(struct kap_client *c, const struct definition_s
     return st;
 }
 
-/* Fails if the server has only one admin. Without an admin nobody could manage users, and anybody could create the
- * first admin. */
+/* Fails if the server has only one admin. Without an admin nobody could manage users from another machine. */
 static enum kap_status require_second_admin(struct kap_client *c, struct kap_error *err)
 {
     json_t *users;
@@ -363,7 +365,7 @@ static enum kap_status apply_user_and_password(struct kap_client *c, const struc
     const bool is_new = st == KAP_ENOTFOUND;
     if (!is_new)
         KAP_TRY(st);
-    if (is_new && !password)
+    if (is_new && !password && strcmp(f->id, KAP_ANONYMOUS) != 0)
         return kap_fail(err, KAP_EINVAL, "a new user needs password or password-file");
     handle_omitted_key(f, current, "type", json_string("normal"), r);
     handle_omitted_key(f, current, "permissions", json_array(), r);

@@ -12,7 +12,6 @@ from endpoint import Endpoint
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 API = '/kapacitor/v1'
 ROOT_LOGIN, READERS = 'root:password-of-root', ('read_api:password-of-read_api', 'respond_api:password-of-respond_api')
-AUTH = '[auth]\nbcrypt-cost = 4\nfirst-admin = "root"\nfirst-admin-password = "password-of-root"\n'
 INLINE = """dbrp "machine"."autogen"
 var key = 'hush-it\\'s'
 var points = stream|from().measurement('m')
@@ -57,11 +56,12 @@ class Readers(Site):
         return member.request('POST' if body else 'GET', path, body, {'Authorization': 'Token ' + login})
 
     def test_no_route_shows_a_key_on_any_member(self):
-        cluster = self.enterContext(Cluster(BUILD, ('serverA', 'serverB'), AUTH))
+        cluster = self.enterContext(Cluster(BUILD, ('serverA', 'serverB'), '[auth]\nbcrypt-cost = 4\n'))
         for member in cluster.members:
             member.set_task_redundancy(1)
         first, second = cluster.start().join().members
         wait_one_view(cluster.members)
+        first.post('/users', {'name': 'root', 'password': ROOT_LOGIN.split(':')[1], 'type': 'admin'})
 
         def post(path, body):
             first.post(path, body, headers={'Authorization': 'Token ' + ROOT_LOGIN})
@@ -76,7 +76,6 @@ class Readers(Site):
             post('/users', {'name': name, 'password': password, 'permissions': [name]})
         for member in cluster.members:
             member.stop()
-            member.config.write_text(member.config.read_text().replace('[http]\n', '[http]\nauth-enabled = true\n'))
         cluster.start()
         wait_for('a point is sent on', lambda: self.ask(first, ROOT_LOGIN, '/write?db=machine&rp=autogen', 'm v=1') and
                  {'/node', '/shaped', '/failing'} <= {request.split('?')[0] for request in self.requests})

@@ -39,6 +39,7 @@ class RestoredAccess(unittest.TestCase):
         self.first = a = self.cluster.members[0]
         for name in 'root', 'ben':
             a.post('/users', {'name': name, 'password': 'password', 'type': 'admin'})
+            self.cluster.log_in('root:password')
         a.post('/users', {'name': 'ann', 'password': 'password', 'permissions': ['api']})
         self.tokens = {name: self.add_token(name, user) for name, user in (('leaked', 'root'), ('left', 'ben'), ('extended', 'root'), ('same', 'root'))}
         a.post('/oncall/people', {'id': 'ben', 'contacts': [{'kind': 'post', 'options': {'url': a.url}}]})
@@ -90,6 +91,7 @@ class RestoredAccess(unittest.TestCase):
         self.first.stop()
         self.first, = self.enterContext(Cluster(BUILD, ('new',), '[auth]\nbcrypt-cost = 4\n')).start().members
         self.first.post('/users', {'name': 'root', 'password': 'of the new machine', 'type': 'admin'})
+        self.first.login = 'root:of the new machine'
         self.first.stop()
         report = self.restore(self.first).stderr
         self.assertIn('lets in the token leaked of root', report)

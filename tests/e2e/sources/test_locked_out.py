@@ -27,16 +27,14 @@ class LockedOut(unittest.TestCase):
         self.first, self.last = self.cluster.members[0], self.cluster.members[-1]
         wait_one_view(self.cluster.members)
         self.first.post('/users', {'name': 'root', 'password': 'password', 'type': 'admin'})
+        self.cluster.log_in('root:password')
         self.first.request('PUT', f'{API}/alerts/heartbeats/job', {'interval': '1h', 'topic': 'db'})
         self.first.post('/users', {'name': 'ann', 'password': 'password', 'permissions': ['all']})
         # With the permission api, these tokens belong to Ann and not to the site.
         self.tokens = {name: self.first.post('/tokens', {'name': name, 'user': 'ann', 'permissions': permissions})['token']
                        for name, permissions in (('telegraf', ['all']), ('prometheus', ['api']), ('spare', ['api']))}
         wait_equal('all have the tokens', lambda: len(self.last.get('/tokens')['tokens']), 3)
-        for member in self.cluster.members:
-            member.stop()
-            member.config.write_text(member.config.read_text().replace('[http]\n', '[http]\nauth-enabled = true\n'))
-        self.cluster.start()
+        self.cluster.log_in('')
         for route in ROUTES:
             wait_for('it accepts requests', lambda: self.send(route, 'root:password') < 300, 40)
 

@@ -158,10 +158,8 @@ class Logins(Site):
             return [self.server.request(method, '/api/v2/alerts', [], login)[0] for method in ('POST', 'GET')]
         self.start()
         self.server.post('/users', {'name': 'root', 'password': 'kap_a-password', 'type': 'admin'})
-        token = self.server.post('/tokens', {'name': 'grafana', 'user': 'root', 'permissions': ['post_alerts']})['token']
-        self.server.stop()
-        self.server.config.write_text(self.server.config.read_text().replace('[http]\n', '[http]\nauth-enabled = true\n'))
-        self.server.start()
+        self.server.login = 'root:kap_a-password'
+        token = self.server.post('/tokens', {'name': 'grafana', 'permissions': ['post_alerts']})['token']
         wait_equal('the password', lambda: post_as('root', 'kap_a-password'), [200, 200])
         for user in '', 'grafana', 'root':
             self.assertEqual(post_as(user, token), [200, 403])
