@@ -6,6 +6,7 @@
  * "accept-loss" lets it start without the definitions that were lost through damage. "import" makes it import the store
  * of Kapacitor 1.x at its next start. */
 #include "base/daemon/problems.h"
+#include "base/logging/log_output.h"
 #include "base/system/files.h"
 #include "client/command_line/flags.h"
 #include "commit.h"
@@ -342,6 +343,7 @@ static enum kap_status reset_admin(int argc, char **argv, struct kap_error *err)
 static enum kap_status restart_process(char **argv, struct kap_error *err)
 {
     KAP_AUTO_FREE char *program = realpath("/proc/self/exe", NULL);
+    kap_log_flush();
     execvp(program ? program : argv[0], argv);
     return kap_fail(err, KAP_EIO, "cannot start again: %s", strerror(errno));
 }

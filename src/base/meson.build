@@ -28,6 +28,7 @@ sources += files(
     'logging/invariant.c',
     'logging/log.c',
     'logging/log_output.c',
+    'logging/log_relay.c',
     'memory/arena.c',
     'memory/free_list.c',
     'memory/mem.c',

@@ -1,6 +1,7 @@
 /* Handles the signals of the daemon (daemon_impl.h) on the control loop. SIGHUP reloads the configuration and other
  * files. SIGTERM and SIGINT begin an orderly stop (daemon_stop.c), and a second one ends the process at once. */
 #include "server/daemon_impl.h"
+#include "base/logging/log_output.h"
 #include "server/systemd_notify.h"
 #include <signal.h>
 #include <unistd.h>
@@ -80,6 +81,7 @@ static void on_signal(uv_signal_t *handle, int signum)
         return;
     if (d->is_stopping) {
         kap_log(KAP_LOG_WARN, "run", "second signal received, stopping at once");
+        kap_log_flush();
         _exit(1);
     }
     d->is_stopping = true;

@@ -11,6 +11,7 @@
  *    and the process exits. */
 #include "server/daemon_impl.h"
 
+#include "base/logging/log_output.h"
 #include "base/daemon/stopping.h"
 #include "base/threads/pool.h"
 #include "base/threads/thread.h"
@@ -198,6 +199,7 @@ static _Noreturn void abandon_stop(struct kap_daemon *d)
             await_rescuers(d, EXIT_NS) ? "the stop hangs: exiting; checkpoints, outbox and queues are stored"
                                        : "the stop hangs: exiting; the latest state could not be stored completely",
             kap_kv_s("waits_for", step));
+    kap_log_flush();
     _exit(1);
 }
 

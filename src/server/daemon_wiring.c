@@ -6,6 +6,7 @@
  * and a run is one start of a task, identified by its time `run_ns`. */
 #include "config/section_sso.h"
 #include "server/daemon_impl.h"
+#include "base/logging/log_output.h"
 #include "base/network/blocked_addresses.h"
 #include "base/threads/pool.h"
 #include "base/threads/thread.h"
@@ -239,6 +240,7 @@ static void on_duplicate_identity(void *ctx, const char *addr)
 {
     kap_log(KAP_LOG_ERROR, "run", "another process runs as this member: was its data folder copied? stopping",
             kap_kv_s("addr", addr));
+    kap_log_flush();
     _exit(1);
 }
 

@@ -1,9 +1,10 @@
 /* Implements base/logging/log_output.h, which writes log lines without letting a slow reader stall the server, and
- * kap_log_open() of base/logging/log.h, which selects the output. A regular file is written directly. Any other output
- * is polled before each write, within a budget of waiting time that all threads share. */
+ * kap_log_open() of base/logging/log.h, which selects the output. A regular file is written through the pipe of
+ * log_relay.h. The output is polled before each write, within a budget of waiting time that all threads share. */
 #include "base/logging/log_output.h"
 
 #include "base/daemon/problems.h"
+#include "base/logging/log_relay.h"
 #include "base/memory/mem.h"
 #include "base/system/files.h"
 #include "base/threads/lock.h"
@@ -24,6 +25,9 @@
 /* All threads together wait for the reader for at most WAIT_NS in each PERIOD_NS. */
 #define WAIT_NS (100 * KAP_MS)
 #define PERIOD_NS KAP_S
+/* So many lines in each period are in the file when their call returns, and so survive SIGKILL. Waiting for each line
+ * of a busy access log would slow the server. */
+enum { AWAITED_LINES = 100 };
 
 /* Flags for the traits of the output. IS_KNOWN means that they have been determined, IS_FILE a regular file, and
  * IS_JOURNAL systemd's journal. */
@@ -31,40 +35,20 @@ enum { IS_KNOWN = 1, IS_FILE = 2, IS_JOURNAL = 4 };
 
 /* The descriptor of the output, and its cached traits, which are 0 until they have been determined. */
 static _Atomic int log_fd = STDERR_FILENO, known_traits;
+/* The pipe through which a regular file is written, or -1 until kap_log_open() has opened such a file. */
+static _Atomic int relay_fd = -1;
+static atomic_bool is_file_failing; /* The relay's latest write to the file has failed. */
+static atomic_bool is_file_hanging; /* kap_log_flush() has waited in vain, and the relay has stored nothing since. */
 /* Number of lines dropped since the start of the process. */
 static _Atomic int64_t dropped;
 static atomic_bool is_stalled; /* The latest line was dropped, so the next one does not wait for the reader. */
 /* The output ends in the middle of a line, so the next line must begin with a line feed. */
 static atomic_bool is_line_unfinished;
-/* Protects the two variables below, and keeps other threads from using up the space that poll() has found. Regular
- * files need no lock. */
+/* Protects the variables below, and keeps other threads from using up the space that poll() has found. */
 static kap_mutex lock = KAP_MUTEX("base/log_output");
 /* The end of the current period, and the waiting time that is left in it. */
 static int64_t period_end_ns, wait_left_ns;
-
-enum kap_status kap_log_open(const char *path, struct kap_error *err)
-{
-    int fd = STDERR_FILENO;
-    if (strcmp(path, "STDOUT") == 0) {
-        fd = STDOUT_FILENO;
-    } else if (strcmp(path, "STDERR") != 0 && path[0] != '\0') {
-        fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
-        if (fd < 0 && errno == ENOENT) {
-            const char *name = strrchr(path, '/');
-            KAP_AUTO_FREE char *folder = kap_strndup(path, name ? (size_t)(name - path) : 0);
-            if (folder[0])
-                KAP_TRY(kap_make_folder(folder, 0755, err));
-            fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
-        }
-        if (fd < 0)
-            return kap_fail(err, KAP_EIO, "cannot open log file %s: %s", path, strerror(errno));
-    }
-    const int old = atomic_exchange(&log_fd, fd);
-    atomic_store(&known_traits, 0);
-    if (old > STDERR_FILENO && old != fd)
-        close(old);
-    return KAP_OK;
-}
+static int64_t period_lines; /* The number of lines in the current period. */
 
 /* Returns whether `fd` leads to systemd's journal, by comparing it with $JOURNAL_STREAM as described in
  * systemd.exec(5). The journal reads the priority of a line from a prefix such as "<3>". */
@@ -92,6 +76,58 @@ static int find_traits(int fd)
     return traits;
 }
 
+/* Appends text from the relay to the file, and counts the lines that a full disk refuses. */
+static void write_to_file(struct kap_str text)
+{
+    static bool ends_within_line;
+    size_t done = 0;
+    if (is_file_failing && ends_within_line && write(log_fd, "\n", 1) == 1)
+        ends_within_line = false;
+    for (ssize_t n; done < text.n && (n = write(log_fd, text.p + done, text.n - done)) > 0;)
+        done += (size_t)n;
+    if (done)
+        ends_within_line = text.p[done - 1] != '\n';
+    is_file_failing = done < text.n;
+    is_file_hanging = false;
+    for (; done < text.n; done++)
+        dropped += text.p[done] == '\n';
+}
+
+void kap_log_flush(void)
+{
+    int64_t left_ns = is_file_hanging ? 0 : KAP_S;
+    is_file_hanging = !kap_log_relay_drain(&left_ns);
+}
+
+enum kap_status kap_log_open(const char *path, struct kap_error *err)
+{
+    int fd = STDERR_FILENO;
+    if (strcmp(path, "STDOUT") == 0) {
+        fd = STDOUT_FILENO;
+    } else if (strcmp(path, "STDERR") != 0 && path[0] != '\0') {
+        fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
+        if (fd < 0 && errno == ENOENT) {
+            const char *name = strrchr(path, '/');
+            KAP_AUTO_FREE char *folder = kap_strndup(path, name ? (size_t)(name - path) : 0);
+            if (folder[0])
+                KAP_TRY(kap_make_folder(folder, 0755, err));
+            fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
+        }
+        if (fd < 0)
+            return kap_fail(err, KAP_EIO, "cannot open log file %s: %s", path, strerror(errno));
+    }
+    kap_log_flush();
+    const int old = atomic_exchange(&log_fd, fd);
+    atomic_store(&known_traits, 0);
+    if (old > STDERR_FILENO && old != fd)
+        close(old);
+    if (relay_fd < 0 && find_traits(fd) & IS_FILE) {
+        relay_fd = kap_log_relay_start(write_to_file);
+        (void)atexit(kap_log_flush);
+    }
+    return KAP_OK;
+}
+
 /* Waits at most *left_ns until `fd` is writable, and subtracts the time spent. If it returns true, a pipe or socket
  * accepts PIPE_BUF bytes without blocking. O_NONBLOCK is not used, because it would also affect other processes that
  * share this output. */
@@ -107,19 +143,27 @@ static bool wait_until_writable(int fd, int64_t *left_ns)
     return ready > 0;
 }
 
-/* Writes a line, with a priority prefix if the output is the journal. `left_ns` is the waiting time that is left, or
- * NULL for a regular file, which accepts the line in one piece. Returns false, and counts the line as dropped, unless
- * all of it was written. */
-static bool write_line(int fd, enum kap_log_level level, struct kap_str line, int64_t *left_ns)
+static bool is_relayed(void)
 {
+    return relay_fd >= 0 && find_traits(log_fd) & IS_FILE;
+}
+
+/* Writes a line, with a priority prefix if the output is the journal. `left_ns` is the waiting time that is left.
+ * Returns false, and counts the line as dropped, unless all of it was written. */
+static bool write_line(enum kap_log_level level, struct kap_str line, int64_t *left_ns)
+{
+    const bool uses_relay = is_relayed();
+    const int fd = uses_relay ? relay_fd : log_fd;
     static const char priorities[] = { '7', '6', '4', '3' }; /* The syslog priority of each log level. */
     char head[] = { '\n', '<', priorities[level], '>' };
-    const size_t from = is_line_unfinished ? 0 : 1, to = find_traits(fd) & IS_JOURNAL ? sizeof head : 1;
+    const size_t from = is_line_unfinished ? 0 : 1, to = find_traits(log_fd) & IS_JOURNAL ? sizeof head : 1;
     size_t head_bytes = to - from, done = 0;
-    while (done < line.n && (!left_ns || wait_until_writable(fd, left_ns))) {
-        const size_t piece = KAP_MIN(line.n - done, left_ns ? PIPE_BUF - sizeof head : line.n);
+    while (done < line.n && wait_until_writable(fd, left_ns)) {
+        const size_t piece = KAP_MIN(line.n - done, PIPE_BUF - sizeof head);
         const struct iovec parts[] = { { head + from, head_bytes }, { (void *)(uintptr_t)(line.p + done), piece } };
         const ssize_t n = writev(fd, parts, 2);
+        if (uses_relay && n > 0)
+            kap_log_relay_add_bytes((size_t)n);
         if (n <= (ssize_t)head_bytes)
             break;
         done += (size_t)n - head_bytes;
@@ -135,18 +179,18 @@ static bool write_line(int fd, enum kap_log_level level, struct kap_str line, in
 /* Writes a line within the waiting time of the current period. Returns false if the line was dropped. */
 static bool write_within_budget(enum kap_log_level level, struct kap_str line)
 {
-    const int fd = log_fd;
-    if (find_traits(fd) & IS_FILE)
-        return write_line(fd, level, line, NULL);
     kap_lock(&lock);
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
     if (now_ns >= period_end_ns) {
         period_end_ns = now_ns + PERIOD_NS;
         wait_left_ns = WAIT_NS;
+        period_lines = 0;
     }
-    const bool is_written = write_line(fd, level, line, &wait_left_ns);
+    const bool is_written = write_line(level, line, &wait_left_ns);
+    if (is_written && period_lines++ < AWAITED_LINES)
+        (void)kap_log_relay_drain(&wait_left_ns);
     kap_unlock(&lock);
-    return is_written;
+    return is_written && !(is_relayed() && is_file_failing);
 }
 
 bool kap_log_output_line(enum kap_log_level level, struct kap_str line)
@@ -160,9 +204,9 @@ bool kap_log_output_line(enum kap_log_level level, struct kap_str line)
 
 void kap_log_output_fatal(struct kap_str line)
 {
-    const int fd = log_fd;
     int64_t left_ns = WAIT_NS;
-    (void)write_line(fd, KAP_LOG_ERROR, line, find_traits(fd) & IS_FILE ? NULL : &left_ns);
+    (void)write_line(KAP_LOG_ERROR, line, &left_ns);
+    kap_log_flush();
 }
 
 int64_t kap_log_count_dropped(void)
