@@ -80,7 +80,7 @@ enum kap_status kap_alert_db_read_dead_event(struct kap_alert_db *db, uint64_t i
 enum kap_status kap_alert_db_flush(struct kap_alert_db *db, struct kap_error *err);
 /* Returns whether nothing can be written at present, as on a full disk. */
 bool kap_alert_db_is_failing(const struct kap_alert_db *db);
-/* Returns whether a change is only in memory, so that killing the process would lose it. */
+/* Returns whether a change has not been synced yet, so that a power failure would lose it. */
 bool kap_alert_db_has_queued(struct kap_alert_db *db);
 /* Returns the used fraction of the memory for queued changes, where 1 is the limit. */
 double kap_alert_db_queue_usage(const struct kap_alert_db *db);

@@ -17,7 +17,7 @@ enum { KAP_DAMAGE_KEPT = 50 };
 /* Returns whether a file of this size that ends within a record can be the result of an interrupted write. A kill or a
  * full disk interrupts a write only at a page boundary, so at any size other than a multiple of a page the file was
  * truncated. An empty file counts as truncated too, because a journal's file gets its name only after its first line is
- * written. */
+ * written. The exception is a journal's newest file, which a power failure may leave empty. */
 static inline bool kap_may_be_interrupted(uint64_t file_bytes)
 {
     return file_bytes > 0 && file_bytes % 4096 == 0;

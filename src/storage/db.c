@@ -1,6 +1,7 @@
 /* Implements the SQLite database with a writer thread (storage/db.h). The writer takes a group of operations from the
- * queue, runs it in one transaction, calls the callbacks, and syncs SQLite's write-ahead log (WAL) a few milliseconds
- * later. If the disk rejects a group, its operations without a callback go back into the queue and are retried. */
+ * queue, runs it in one transaction, and syncs SQLite's write-ahead log (WAL): before the callbacks if the group has
+ * any, and otherwise a few milliseconds later. If the disk rejects a group, its operations without a callback go back
+ * into the queue and are retried. */
 #include "storage/db.h"
 
 #include "base/containers/buf.h"
@@ -374,6 +375,28 @@ static enum kap_status probe_disk(struct kap_db *db, struct kap_error *err)
     return status;
 }
 
+/* Syncs the WAL and returns whether that has worked. A failure sets `is_failing`, like a failed write. */
+static bool sync_wal(struct kap_db *db)
+{
+    /* Closing a second descriptor of a file would release its POSIX locks. This is safe here, because SQLite locks only
+     * the main file and never the WAL. */
+    if (db->wal_fd < 0)
+        db->wal_fd = open(db->wal_path, O_RDWR | O_CLOEXEC);
+    const bool is_synced = db->wal_fd < 0 || kap_sync_log_file(db->wal_fd, db->wal_path, &db->connection);
+    kap_lock(&db->lock);
+    db->stats.syncs++;
+    db->is_failing = db->is_failing || !is_synced;
+    kap_unlock(&db->lock);
+    return is_synced;
+}
+
+static bool has_callback(const struct operation *group)
+{
+    while (group && !group->done)
+        group = group->next;
+    return group;
+}
+
 /* Writes a group, or probes the disk if the group is empty, and updates the statistics. Afterwards *group has the
  * operations to retry, and *finished those to free. Returns whether a group was committed. */
 static bool run_group(struct kap_db *db, struct operation **group, struct operation **finished)
@@ -385,6 +408,9 @@ static bool run_group(struct kap_db *db, struct operation **group, struct operat
         group_status = write_group(db, *group, &err);
     else if (db->is_failing)
         group_status = probe_disk(db, &err);
+    /* A failure raises a problem, and the delayed sync tries again. */
+    if (group_status == KAP_OK && !db->syncs_on_request && has_callback(*group))
+        (void)sync_wal(db);
     *finished = finish_operations(db, group, group_status, &err);
 
     uint64_t operations = 0, failures = 0;
@@ -400,21 +426,6 @@ static bool run_group(struct kap_db *db, struct operation **group, struct operat
     db->is_failing = group_status != KAP_OK;
     kap_unlock(&db->lock);
     return has_operations && group_status == KAP_OK;
-}
-
-/* Syncs the WAL and returns whether that has worked. A failure sets `is_failing`, like a failed write. */
-static bool sync_wal(struct kap_db *db)
-{
-    /* Closing a second descriptor of a file would release its POSIX locks. This is safe here, because SQLite locks only
-     * the main file and never the WAL. */
-    if (db->wal_fd < 0)
-        db->wal_fd = open(db->wal_path, O_RDWR | O_CLOEXEC);
-    const bool is_synced = db->wal_fd < 0 || kap_sync_log_file(db->wal_fd, db->wal_path, &db->connection);
-    kap_lock(&db->lock);
-    db->stats.syncs++;
-    db->is_failing = db->is_failing || !is_synced;
-    kap_unlock(&db->lock);
-    return is_synced;
 }
 
 /* Removes up to GROUP_OPERATIONS from the queue and returns them, or NULL if it is empty. The caller holds the lock. */

@@ -2,9 +2,8 @@
  * disk. The typed stores (storage/catalog_db.h, storage/alert_db.h) are built on it.
  *
  * An operation is a list of prepared statements that take effect together or not at all. Operations are queued,
- * executed in order, and committed in groups. An operation's callback is called after the commit. From then on the
- * operation survives SIGKILL. A power failure loses at most the last 10 ms, because SQLite's write-ahead log is synced
- * within that time.
+ * executed in order, and committed in groups. An operation's callback is called after the commit and a sync of SQLite's
+ * write-ahead log. From then on the operation survives a power failure. Other operations are synced within 10 ms.
  *
  * A failed operation does not affect the others in its group. While nothing can be written, as on a full disk,
  * operations with a callback fail, and all others stay queued until writing works again.

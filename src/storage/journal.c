@@ -4,13 +4,19 @@
 #include "storage/journal.h"
 
 #include "base/memory/mem.h"
+#include "base/system/files.h"
 #include "base/threads/lock.h"
 #include "base/threads/thread.h"
+#include "base/threads/timer.h"
 #include "base/time/duration.h"
 #include "storage/journal_file.h"
 #include "storage/stall.h"
+#include "storage/sync.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
+
+#define SYNC_DELAY_NS (2 * KAP_S)
 
 enum {
     /* The limits on size and age are divided among this many files. */
@@ -30,6 +36,9 @@ struct kap_journal {
     struct kap_retention retention;
     /* A flush holds `files_lock`. It may be read without a lock. */
     _Atomic bool is_flushing;
+    /* The number of flushes that have written records, and how many of these the latest attempt to sync has covered. */
+    _Atomic uint64_t flushes, synced_flushes;
+    struct kap_timer sync_timer;
     /* Protects `log.waiting` and `latest_ns`. */
     kap_mutex lock;
     /* The highest time of any record so far. */
@@ -84,12 +93,50 @@ enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err)
         kap_unlock(&j->lock);
         const bool has_records = j->log.writing.n > 0;
         st = kap_seglog_write(&j->log, err);
+        if (has_records) {
+            j->flushes++;
+            kap_timer_within(&j->sync_timer, SYNC_DELAY_NS);
+        }
         if (has_records && st == KAP_OK && !j->clock && j->age_ns)
             kap_seglog_trim(&j->log, UINT64_MAX, j->log.v[j->log.n - 1].newest_ns - j->age_ns);
     }
     j->is_flushing = false;
     kap_unlock(&j->files_lock);
     return st;
+}
+
+/* Syncs the open file and its name. It works on a second descriptor without the lock, so that a slow disk delays no
+ * flush. */
+static int64_t sync_open_file(void *journal)
+{
+    struct kap_journal *j = journal;
+    kap_lock(&j->files_lock);
+    const uint64_t flushes = j->flushes, number = j->log.last_number;
+    const bool is_open = j->log.fd >= 0, has_new_name = j->log.has_new_name;
+    int fd = is_open ? fcntl(j->log.fd, F_DUPFD_CLOEXEC, 0) : -1;
+    kap_unlock(&j->files_lock);
+    bool is_synced = !is_open || (fd >= 0 && kap_sync_log_file(fd, j->log.folder, &j->files_lock));
+    kap_close(&fd);
+    if (is_synced && has_new_name) {
+        KAP_WATCH_DISK_CALL();
+        is_synced = kap_folder_sync(j->log.folder, NULL) == KAP_OK;
+    }
+    kap_lock(&j->files_lock);
+    if (is_synced && number == j->log.last_number)
+        j->log.has_new_name = false;
+    kap_unlock(&j->files_lock);
+    j->synced_flushes = flushes;
+    return is_synced ? KAP_TIMER_IDLE : SYNC_DELAY_NS;
+}
+
+/* The timer does the work, because a thread that is inside a sync cannot give up when the disk stalls. */
+void kap_journal_sync(struct kap_journal *j)
+{
+    const uint64_t flushes = j->flushes;
+    if (j->synced_flushes < flushes)
+        kap_timer_within(&j->sync_timer, 0);
+    while (j->synced_flushes < flushes && !kap_disk_is_stalled())
+        kap_sleep(KAP_MS);
 }
 
 /* --- Reading --- */
@@ -324,6 +371,7 @@ enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct 
         .max_bytes = opts->max_bytes,
         .segment_bytes = KAP_MAX(opts->max_bytes / FILES, (uint64_t)MIN_FILE_BYTES),
         .span_ns = opts->clock && opts->age_ns ? KAP_MAX(opts->age_ns / FILES, KAP_S) : 0,
+        .syncs_full_segments = true,
     };
     struct kap_journal *j = KAP_NEW(struct kap_journal);
     kap_seglog_init(&j->log, opts->folder, &files);
@@ -340,6 +388,7 @@ enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct 
         j->retention = kap_seglog_begin_retention(&j->log, j->clock, j->age_ns);
     for (size_t i = 0; i < j->log.n; i++)
         j->latest_ns = KAP_MAX(j->latest_ns, j->log.v[i].newest_ns);
+    kap_timer_start(&j->sync_timer, "journal sync", sync_open_file, j, KAP_TIMER_IDLE);
     *ret = j;
     return KAP_OK;
 }
@@ -349,6 +398,9 @@ void kap_journal_close(struct kap_journal *j)
     if (!j)
         return;
     (void)kap_journal_flush(j, NULL);
+    kap_timer_stop(&j->sync_timer);
+    if (j->synced_flushes < j->flushes && !kap_disk_is_stalled())
+        (void)kap_seglog_sync(&j->log);
     kap_seglog_done(&j->log);
     kap_mutex_destroy(&j->lock);
     kap_mutex_destroy(&j->files_lock);

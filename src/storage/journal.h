@@ -2,9 +2,8 @@
  * history are journals. The records are in the files of a segmented log (storage/seglog.h) in the format of
  * storage/journal_file.h, and the file with the oldest records is deleted first.
  *
- * A failure of the machine may lose about the last second. That is acceptable, because the server does not need this
- * history in order to continue. The caller owns the journal. All functions are thread-safe, and readers do not delay
- * kap_journal_add(). */
+ * Flushed records are synced in the background within two seconds, or at once by kap_journal_sync(). The caller owns
+ * the journal. All functions are thread-safe, and readers do not delay kap_journal_add(). */
 #ifndef KAP_STORAGE_JOURNAL_H
 #define KAP_STORAGE_JOURNAL_H
 
@@ -39,6 +38,9 @@ int64_t kap_journal_add(struct kap_journal *j, int64_t time_ns, struct kap_str r
 /* Writes the buffered records. Returns KAP_EIO if the disk is full or fails. Up to 16 MiB of records then stay in
  * memory for a later flush, and further ones are dropped. */
 enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err);
+/* Waits until the flushed records will survive a power failure. Gives up if the sync fails or the disk stalls
+ * (storage/stall.h). The control loop must not call it. */
+void kap_journal_sync(struct kap_journal *j);
 /* Deletes the files whose records are all too old. A file spans at most a sixteenth of the age limit. A wall clock that
  * jumps ahead does not delete records early, because struct kap_retention (base/time/steady_clock.h) distrusts it. */
 void kap_journal_expire(struct kap_journal *j);

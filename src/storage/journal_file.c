@@ -105,7 +105,9 @@ void journal_files_load(struct kap_seglog *log, bool reports_end)
     struct kap_segment_reader r = { 0 };
     bool are_all_intact = true;
     for (size_t i = 0; i < log->n;) {
-        const enum load_result found = load_file(log, &log->v[i], reports_end, &r);
+        /* A power failure leaves the newest file empty if it comes before that file's first sync. */
+        const bool is_unwritten = i == log->n - 1 && log->v[i].bytes == 0;
+        const enum load_result found = is_unwritten ? HAS_NO_RECORDS : load_file(log, &log->v[i], reports_end, &r);
         are_all_intact = are_all_intact && found != STAYS_DAMAGED;
         if (found == HAS_NO_RECORDS)
             kap_seglog_drop(log, i);

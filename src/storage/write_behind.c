@@ -15,6 +15,7 @@
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
 #include "base/memory/free_list.h"
+#include "base/system/memory_size.h"
 #include "base/threads/thread.h"
 #include "storage/redo.h"
 #include "storage/stall.h"
@@ -27,6 +28,8 @@
 enum {
     /* Memory for operations above which kap_write_behind_run() blocks. */
     QUEUE_BYTES = 256 << 20,
+    /* Operations are passed to the database at once when they take this part of the memory, or half of QUEUE_BYTES. */
+    DEFERRED_DIVISOR = 32,
     /* With this many operations queued, they are logged without waiting for more. */
     FULL_GROUP_OPERATIONS = 8192,
     /* Size of a log file at which the log switches files, if the database keeps up. */
@@ -108,6 +111,8 @@ struct kap_write_behind {
     size_t nqueued;
     /* Memory of all operations. It may be read without the lock. */
     _Atomic size_t bytes;
+    /* The value of `bytes` above which operations are no longer deferred. */
+    size_t deferred_bytes;
     /* Memory of freed operations, for reuse. */
     struct kap_free_list free_list;
     /* The latest operation number, and the numbers of logged operations whose cancellation has yet to be logged. */
@@ -121,6 +126,10 @@ struct kap_write_behind {
     size_t arrived_bytes;
     /* Numbers of callers that wait in kap_write_behind_flush() and in kap_write_behind_apply_all(). */
     size_t flush_waiters, apply_waiters;
+    /* The number of groups that have been logged, and how many of them the latest attempt to sync has covered. */
+    uint64_t logged_groups, synced_groups;
+    /* The number of callers that wait for that attempt. */
+    size_t sync_waiters;
     /* Some operations have left the lists, but are not in the database's queue yet. */
     bool is_applying;
     bool is_closing;
@@ -579,7 +588,7 @@ static int64_t next_database_time(const struct kap_write_behind *b, const struct
 {
     if (!b->redo)
         return INT64_MAX;
-    const bool at_once = b->apply_waiters || b->bytes > QUEUE_BYTES / 2;
+    const bool at_once = b->apply_waiters || b->bytes > b->deferred_bytes;
     const int64_t burst_end_ns = b->bytes > BURST_BYTES ? b->busy_at_ns + b->times.apply_ns / CALM_DIVISOR : INT64_MAX;
     if (b->older.first)
         return KAP_MAX(t->poll, at_once ? 0 : KAP_MIN(t->apply, burst_end_ns));
@@ -617,13 +626,17 @@ static void *run_log_thread(void *arg)
     while (!b->is_closing || has_work(b)) {
         const int64_t now = now_ns();
         if (next_group_time(b, &t) <= now) {
-            if (log_group(b) && t.sync == INT64_MAX)
+            const bool is_logged = log_group(b);
+            b->logged_groups += is_logged;
+            if (is_logged && t.sync == INT64_MAX)
                 t.sync = now_ns() + SYNC_DELAY_MS * KAP_MS;
             t.retry = now_ns() + RETRY_MS * KAP_MS;
-        } else if (t.sync <= now) {
+        } else if (t.sync <= now || (b->sync_waiters && b->synced_groups < b->logged_groups)) {
             kap_unlock(&b->lock);
             const bool is_synced = kap_redo_sync(b->redo);
             kap_lock(&b->lock);
+            b->synced_groups = b->logged_groups;
+            pthread_cond_broadcast(&b->idle);
             t.sync = is_synced ? INT64_MAX : now_ns() + KAP_SYNC_AGAIN_NS;
         } else if (next_database_time(b, &t) <= now) {
             const bool has_older = b->older.first, has_progressed = has_older ? apply_older(b) : switch_log_file(b);
@@ -674,6 +687,7 @@ enum kap_status kap_write_behind_open(const char *path, const struct kap_db_sche
 {
     struct kap_write_behind *b = KAP_NEW(struct kap_write_behind);
     b->times = times;
+    b->deferred_bytes = KAP_MIN(kap_read_memory_limit() / DEFERRED_DIVISOR, (size_t)QUEUE_BYTES / 2);
     b->path = kap_strdup(path);
     b->schema = schema;
     b->names = kap_map_new();
@@ -766,7 +780,7 @@ bool kap_write_behind_is_failing(const struct kap_write_behind *b)
 bool kap_write_behind_has_queued(struct kap_write_behind *b)
 {
     kap_lock(&b->lock);
-    const bool has = has_work(b) || b->logging.first;
+    const bool has = has_work(b) || b->logging.first || b->synced_groups < b->logged_groups;
     kap_unlock(&b->lock);
     return has;
 }
@@ -802,7 +816,17 @@ static enum kap_status wait_idle(struct kap_write_behind *b, bool until_applied,
 
 enum kap_status kap_write_behind_flush(struct kap_write_behind *b, struct kap_error *err)
 {
-    return wait_idle(b, false, err);
+    KAP_TRY(wait_idle(b, false, err));
+    kap_lock(&b->lock);
+    const uint64_t groups = b->logged_groups;
+    b->sync_waiters++;
+    pthread_cond_signal(&b->work);
+    while (b->synced_groups < groups && !kap_write_behind_is_failing(b))
+        (void)kap_cond_wait_for(&b->idle, &b->lock, KAP_STALL_TICK_NS);
+    b->sync_waiters--;
+    const bool is_synced = b->synced_groups >= groups;
+    kap_unlock(&b->lock);
+    return is_synced ? KAP_OK : kap_fail(err, KAP_EIO, "the outbox cannot be written");
 }
 
 enum kap_status kap_write_behind_apply_all(struct kap_write_behind *b, struct kap_error *err)

@@ -40,14 +40,15 @@ bool kap_write_behind_run(struct kap_write_behind *b, const struct kap_db_operat
  * passed on, or does not exist. */
 bool kap_write_behind_cancel(struct kap_write_behind *b, struct kap_str name);
 
-/* Waits until all queued operations are written to the log. Returns KAP_EIO if nothing can be written at present. */
+/* Waits until all queued operations are written to the log and synced. Returns KAP_EIO if nothing can be written at
+ * present. */
 enum kap_status kap_write_behind_flush(struct kap_write_behind *b, struct kap_error *err);
 /* Waits until all queued operations are committed in the database, so that a read sees them. Fails like
  * kap_write_behind_flush(). */
 enum kap_status kap_write_behind_apply_all(struct kap_write_behind *b, struct kap_error *err);
 /* Returns the underlying database, for reading. */
 struct kap_db *kap_write_behind_db(struct kap_write_behind *b);
-/* Returns whether an operation has not been logged yet, so that killing the process would lose it. */
+/* Returns whether an operation has not been logged and synced yet, so that a power failure would lose it. */
 bool kap_write_behind_has_queued(struct kap_write_behind *b);
 /* Returns whether nothing can be written at present. It takes no lock. */
 bool kap_write_behind_is_failing(const struct kap_write_behind *b);

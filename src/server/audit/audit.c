@@ -224,11 +224,14 @@ static void before_request(void *ctx, const struct kap_request *rq)
 }
 
 /* Records a finished request, and clears the thread's actor. A request that has already caused records gets one of its
- * own only if its route sets `audit`. */
+ * own only if its route sets `audit`. The response waits until the records are synced. */
 static void after_request(void *ctx, const struct kap_request *rq)
 {
     if (rq && should_record_request(rq) && (!has_recorded || rq->route->audit))
         record_request(ctx, rq);
+    struct kap_journal *journal = kap_audit_journal(ctx);
+    if (has_recorded && journal)
+        kap_journal_sync(journal);
     kap_actor_set(NULL);
     kap_buf_done(&subjects);
 }

@@ -269,11 +269,27 @@ TEST(a_file_that_was_cut_or_extended_is_reported)
     static const struct {
         off_t bytes;
         size_t kept;
-    } cases[] = { { 0, 0 }, { FIRST_LINE + 3 * RECORD_BYTES + 40, 3 }, { FILE_BYTES + 4096, RECORDS } };
+    } cases[] = { { 5, 0 }, { FIRST_LINE + 3 * RECORD_BYTES + 40, 3 }, { FILE_BYTES + 4096, RECORDS } };
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
         KAP_AUTO_FREE char *path = fill_file();
         assert_int_equal(truncate(path, cases[i].bytes), 0);
         check_repair(cases[i].kept);
+    }
+}
+
+TEST(an_empty_file_is_damage_unless_it_is_the_newest)
+{
+    for (size_t has_newer = 0; has_newer < 2; has_newer++) {
+        size_t reports = 0;
+        KAP_AUTO_FREE char *path = fill_file(), *newer = kap_strdup(path);
+        newer[strlen(newer) - strlen("1.journal")]++;
+        if (has_newer)
+            assert_int_equal(rename(path, newer), 0);
+        fclose(fopen(path, "we"));
+        kap_journal_close(open_with_clock(0));
+        kap_damage_each(count_report, &reports);
+        kap_damage_begin(NULL);
+        assert_int_equal(reports, has_newer);
     }
 }
 
