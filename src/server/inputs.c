@@ -358,6 +358,7 @@ static void write_udp_stats(void *ctx, const struct kap_udp_stats *s)
     kap_stat(w, KAP_STAT_COUNTER, "points_rx", s->points_rx);
     kap_stat(w, KAP_STAT_COUNTER, "points_tx", s->points_tx);
     kap_stat(w, KAP_STAT_COUNTER, "read_fail", s->read_fail);
+    kap_stat(w, KAP_STAT_COUNTER, "kernel_drops", s->kernel_drops);
     kap_stat(w, KAP_STAT_COUNTER, "tx_fail", s->tx_fail);
     kap_stat_end(w);
 }

@@ -88,7 +88,7 @@ class Writes(unittest.TestCase):
             scene.first.write('backlog v="last"')
             wait_equal('all points', lambda: read_node(scene.first, 'counts', 'sample2')['collected'], BATCHES * LINES + 1)
             self.assertIn(scene.first.log.read_text().count('status=503'), range(1, 10))
-            self.assertEqual(scene.first.log.read_text().count('a write was refused with 503'), 1)
+            self.assertEqual(scene.first.log.read_text().count('more points arrive than the tasks can process'), 1)
 
     def give_up_during_a_pause(self, member, database='machine'):
         with contextlib.closing(member.connect(30)) as connection:

@@ -8,7 +8,6 @@
  * refused as a whole. */
 #include "api/v1/write.h"
 
-#include "base/daemon/problems.h"
 #include "base/encoding/json_member.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
@@ -16,8 +15,8 @@
 #include "cluster/input/writes.h"
 #include "cluster/membership/cluster.h"
 #include "config/config.h"
-#include "stream/engine/control_entries.h"
 #include "stream/engine/ordered_input.h"
+#include "stream/engine/overload.h"
 
 #define WRITE_ROUTE_FLAGS (KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS | KAP_ROUTE_LARGE)
 
@@ -49,6 +48,8 @@ struct pending_write {
     bool must_be_taken;
     /* The age of the request at which the write is refused. */
     int64_t max_age_ns;
+    /* The monotonic time at which the write began to wait for the engine's queues, or 0 once it has stopped. */
+    _Atomic int64_t waiting_since_ns;
 };
 
 /* Counts the points as written, and responds with success or with the lines that were left out. */
@@ -69,15 +70,7 @@ void kap_write_report_overload(void *api, struct kap_str database, bool is_threa
     /* Refusing this member's writes does not suffice, as the workers also get those that other members accept. */
     if (is_thread_behind)
         kap_engine_slow_workers(engine);
-    if (!kap_engine_publish_control_entry(engine,
-                                          (struct kap_control_entry){ KAP_CONTROL_ENTRY_WRITES_REFUSED, database }))
-        return;
-    if (!kap_problem_is_open(KAP_PROBLEM_WRITES_REFUSED, database))
-        kap_log_often(KAP_LOG_WARN, "http", "a write was refused with 503, as the tasks are behind",
-                      kap_kv_n("db", database));
-    kap_problem_raise(KAP_PROBLEM_WRITES_REFUSED, database,
-                      "writes to database %.*s are refused, as more arrive than the tasks can process",
-                      KAP_STR_ARG(database));
+    kap_engine_report_overload(engine, database, "are refused");
 }
 
 /* --- Waiting for the engine's queues and for the cluster --- */
@@ -143,9 +136,11 @@ static void try_submit(struct pending_write *p)
     if (!p->needs_replication) {
         if (!kap_engine_submit(api->engine, p->input, on_queue_space, p))
             return;
+        p->waiting_since_ns = 0;
         acknowledge_write(p);
         kap_request_resume(p->rq);
     } else if (kap_engine_has_capacity(api->engine, p->input, on_queue_space, p)) {
+        p->waiting_since_ns = 0;
         kap_cluster_input_send_input(api->cluster_input, KAP_STEAL(p->input), p->must_be_taken, on_forwarded,
                                      has_client_left, p, &p->client);
     }
@@ -157,9 +152,18 @@ static bool should_stop_waiting(const struct pending_write *p)
     return !p->must_be_taken && (kap_request_age_ns(p->rq) > p->max_age_ns || kap_request_client_left(p->rq));
 }
 
+/* Writes that keep waiting are an overload even if none is refused, as with a client that sends one at a time. */
+static void note_wait(const struct pending_write *p)
+{
+    const int64_t since_ns = p->waiting_since_ns;
+    if (since_ns)
+        kap_engine_note_wait(p->api->engine, p->write.db, kap_clock_mono(&kap_clock_system) - since_ns);
+}
+
 static void retry_submit(void *ctx, struct kap_request *rq)
 {
     struct pending_write *p = kap_request_data(rq);
+    note_wait(p);
     if (should_stop_waiting(p))
         refuse_waiting(p, KAP_HTTP_TASKS_LAGGING);
     else
@@ -181,6 +185,7 @@ static bool is_commit_overdue(const struct pending_write *p)
 static void check_deadline(void *ctx)
 {
     struct pending_write *p = ctx;
+    note_wait(p);
     if (should_stop_waiting(p) && kap_engine_cancel_wait(p->api->engine, p))
         refuse_waiting(p, KAP_HTTP_TASKS_LAGGING);
     else if (is_commit_overdue(p) && kap_cluster_input_cancel_wait(p->api->cluster_input, p))
@@ -204,6 +209,7 @@ static void suspend_write(const struct pending_write *original)
     p->must_be_taken = kap_request_is_subscription(p->rq);
     p->max_age_ns = KAP_MAX(KAP_HTTP_MAX_WRITE_WAIT_NS,
                             kap_request_age_ns(p->rq) - kap_request_get_queued_ns(p->rq) + MIN_WAIT_NS);
+    p->waiting_since_ns = kap_clock_mono(&kap_clock_system);
     kap_request_set_data(p->rq, p);
     kap_request_watch(p->rq, check_deadline, p);
     if (p->needs_replication)

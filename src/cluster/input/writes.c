@@ -17,6 +17,7 @@
 #include "base/threads/lock_order.h"
 #include "base/threads/wakeups.h"
 #include "cluster/input/entries.h"
+#include "stream/engine/overload.h"
 
 #include <assert.h>
 
@@ -505,8 +506,14 @@ enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *input, co
     struct cluster_input_dedup_write dedup;
     const size_t points = make_dedup_write_for_lines(input, w, &dedup);
     kap_lock(&input->lock);
-    while (may_wait && input->write_bytes >= LINES_BYTES && !input->refuses_all_writes)
-        kap_cond_wait(&input->write_completed, &input->lock);
+    while (may_wait && input->write_bytes >= LINES_BYTES && !input->refuses_all_writes) {
+        const int64_t began_ns = kap_clock_mono(&kap_clock_system);
+        (void)kap_cond_wait_for(&input->write_completed, &input->lock, KAP_WAIT_NOTE_NS);
+        kap_unlock(&input->lock);
+        if (!w->is_own)
+            kap_engine_note_wait(input->opts.engine, w->db, kap_clock_mono(&kap_clock_system) - began_ns);
+        kap_lock(&input->lock);
+    }
     const bool is_accepted = input->write_bytes < LINES_BYTES && !input->refuses_all_writes;
     const char *why_not = input->refuses_all_writes ? "the server is stopping"
                                                     : "too many points are waiting for the other members";

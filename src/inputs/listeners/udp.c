@@ -9,8 +9,10 @@
 #include "base/threads/thread.h"
 #include "base/threads/timer.h"
 #include "inputs/listeners/address.h"
+#include "stream/engine/overload.h"
 
 #include <errno.h>
+#include <linux/sock_diag.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -33,6 +35,8 @@ struct kap_udp_socket {
     int64_t queued;     /* Number of queued datagrams. `kap_udp.lock` protects this field and the following ones. */
     bool is_full;       /* The maximum is reached, so the socket is not being read. */
     bool is_closing;
+    uint32_t
+        reported_drops; /* The kernel's count of dropped datagrams at the latest report. Only the writer uses it. */
     struct kap_udp_stats stats;
     struct kap_udp_socket *next;
 };
@@ -207,6 +211,24 @@ static struct datagram *dequeue(struct kap_udp *u)
     return d;
 }
 
+/* Returns how many datagrams the kernel has dropped since the socket was opened. */
+static uint32_t read_kernel_drops(const struct kap_udp_socket *s)
+{
+    uint32_t info[SK_MEMINFO_VARS] = { 0 };
+    socklen_t size = sizeof info;
+    (void)getsockopt(s->fd, SOL_SOCKET, SO_MEMINFO, info, &size);
+    return info[SK_MEMINFO_DROPS];
+}
+
+/* Reports an overload if the kernel has dropped further datagrams. Call it while the socket's queue is full. */
+static void report_drops(const struct kap_udp *u, struct kap_udp_socket *s)
+{
+    const uint32_t drops = read_kernel_drops(s);
+    if (drops != s->reported_drops)
+        kap_engine_report_overload(u->intake->engine, kap_str(s->db), "are dropped by the kernel");
+    s->reported_drops = drops;
+}
+
 static int64_t run_writer(void *arg)
 {
     struct kap_udp *u = arg;
@@ -215,7 +237,10 @@ static int64_t run_writer(void *arg)
     while ((d = dequeue(u)) != NULL) {
         struct kap_udp_socket *s = d->socket;
         size_t points = 0, invalid = 0;
+        const bool is_full = s->is_full;
         kap_unlock(&u->lock);
+        if (is_full)
+            report_drops(u, s);
         const enum kap_status st = write_datagram(u, d, &points, &invalid);
         kap_free(d);
         kap_lock(&u->lock);
@@ -413,7 +438,9 @@ int kap_udp_port(const struct kap_udp_socket *s)
 void kap_udp_visit_stats(struct kap_udp *u, void (*fn)(void *ctx, const struct kap_udp_stats *s), void *ctx)
 {
     kap_lock(&u->lock);
-    for (const struct kap_udp_socket *s = u->sockets; s; s = s->next)
+    for (struct kap_udp_socket *s = u->sockets; s; s = s->next) {
+        s->stats.kernel_drops = read_kernel_drops(s);
         fn(ctx, &s->stats);
+    }
     kap_unlock(&u->lock);
 }

@@ -54,6 +54,8 @@ int kap_udp_port(const struct kap_udp_socket *s);
 struct kap_udp_stats {
     const char *service, *bind;
     int64_t points_rx, bytes_rx, points_parse_fail, read_fail, points_tx, tx_fail;
+    /* Number of datagrams that the kernel has dropped, mostly because the receive buffer was full. */
+    int64_t kernel_drops;
 };
 /* Calls `fn` with the statistics of each socket, in the order of opening, while holding the input's lock. */
 void kap_udp_visit_stats(struct kap_udp *u, void (*fn)(void *ctx, const struct kap_udp_stats *s), void *ctx);

@@ -2,14 +2,19 @@
  * (control_entries.h). For each kind and subject, a ring holds the latest time spans in which the condition held. */
 #include "stream/engine/control_entries.h"
 
+#include "base/daemon/problems.h"
+#include "base/logging/log.h"
 #include "base/daemon/quarantine.h"
 #include "base/data/binary.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "stream/engine/core.h"
+#include "stream/engine/overload.h"
 
 /* A server publishes the same entry at most once in this time. */
 #define REPEAT_NS KAP_S
+/* From this excess of waiting time on, the input of a database is an overload. */
+#define OVERLOAD_WAIT_NS (2 * KAP_S)
 enum {
     SPANS = 32,           /* Spans for each subject. They cover at least the five minutes by which a task may lag. */
     SUBJECTS_MAX = 10000, /* Subjects for each kind. Beyond this number, the one that was added first is forgotten. */
@@ -31,6 +36,9 @@ static const int64_t lifetimes_ns[KAP_CONTROL_ENTRY_KINDS] = {
 struct history {
     /* Monotonic time from which this server may publish the entry again. */
     int64_t repeat_at_ns;
+    /* For KAP_CONTROL_ENTRY_WRITES_REFUSED: by how much the recent time in which writes have waited exceeds that in
+     * which none has, and the monotonic time up to which that is counted. */
+    int64_t excess_wait_ns, counted_ns;
     /* A ring. */
     struct span {
         int64_t after_ns, until_ns;
@@ -156,6 +164,35 @@ bool kap_engine_publish_control_entry(struct kap_engine *e, struct kap_control_e
     if (is_due)
         submit_entry(e, entry);
     return is_due;
+}
+
+void kap_engine_report_overload(struct kap_engine *e, struct kap_str database, const char *what)
+{
+    if (!kap_engine_publish_control_entry(e, (struct kap_control_entry){ KAP_CONTROL_ENTRY_WRITES_REFUSED, database }))
+        return;
+    if (!kap_problem_is_open(KAP_PROBLEM_WRITES_REFUSED, database))
+        kap_log_often(KAP_LOG_WARN, "engine", "more points arrive than the tasks can process", kap_kv_n("db", database),
+                      kap_kv_s("writes", what));
+    kap_problem_raise(KAP_PROBLEM_WRITES_REFUSED, database,
+                      "writes to database %.*s %s, as more arrive than the tasks can process", KAP_STR_ARG(database),
+                      what);
+}
+
+void kap_engine_note_wait(struct kap_engine *e, struct kap_str database, int64_t waited_ns)
+{
+    const struct kap_control_entry entry = { KAP_CONTROL_ENTRY_WRITES_REFUSED, database };
+    kap_lock(&e->control_entries->lock);
+    struct history *h = find_history(e->control_entries, entry, true);
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    /* A longer time between two notes means that the process was suspended, and not that the workers were slow. */
+    const int64_t new_ns = KAP_MIN(KAP_MIN(waited_ns, now_ns - h->counted_ns), 2 * KAP_WAIT_NOTE_NS);
+    const int64_t gap_ns = now_ns - h->counted_ns - new_ns;
+    h->excess_wait_ns = KAP_MIN(KAP_MAX(h->excess_wait_ns - gap_ns, 0) + new_ns, 2 * OVERLOAD_WAIT_NS);
+    h->counted_ns = now_ns;
+    const bool is_overloaded = h->excess_wait_ns >= OVERLOAD_WAIT_NS;
+    kap_unlock(&e->control_entries->lock);
+    if (is_overloaded)
+        kap_engine_report_overload(e, database, "keep waiting");
 }
 
 void kap_engine_set_task_message_handler(struct kap_engine *e,

@@ -13,7 +13,9 @@
 #include "base/data/packed.h"
 #include "stream/engine/messages.h"
 #include "base/data/remote_write.h"
+#include "base/threads/activity.h"
 #include "base/threads/thread.h"
+#include "stream/engine/overload.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -757,6 +759,23 @@ static void post_semaphore(void *ctx)
     sem_post((sem_t *)ctx);
 }
 
+/* Waits until the engine posts `woken`, and meanwhile records that a write is waiting. */
+static void await_capacity(struct kap_engine *e, const struct kap_write *w, sem_t *woken)
+{
+    for (bool is_woken = false; !is_woken;) {
+        const int64_t began_ns = kap_clock_mono(&kap_clock_system);
+        struct timespec until;
+        clock_gettime(CLOCK_MONOTONIC, &until);
+        const int64_t part_ns = until.tv_nsec + KAP_WAIT_NOTE_NS;
+        until = (struct timespec){ until.tv_sec + part_ns / KAP_S, part_ns % KAP_S };
+        kap_wait_begin("the workers");
+        is_woken = sem_clockwait(woken, CLOCK_MONOTONIC, &until) == 0;
+        kap_wait_end();
+        if (!w->is_own)
+            kap_engine_note_wait(e, w->db, kap_clock_mono(&kap_clock_system) - began_ns);
+    }
+}
+
 enum kap_status kap_engine_write(struct kap_engine *e, const struct kap_write *w, size_t *n, struct kap_error *err)
 {
     struct kap_input *in = NULL;
@@ -767,7 +786,7 @@ enum kap_status kap_engine_write(struct kap_engine *e, const struct kap_write *w
     sem_t woken;
     sem_init(&woken, 0, 0);
     while (!kap_engine_submit(e, in, post_semaphore, &woken))
-        kap_sem_wait(&woken);
+        await_capacity(e, w, &woken);
     sem_destroy(&woken);
     if (n)
         *n = points;
