@@ -171,8 +171,8 @@ static enum kap_status check_http(const struct kap_config *c, struct kap_error *
     if (asks_for_logins && (auth->bcrypt_cost < 4 || auth->bcrypt_cost > 31))
         return kap_fail(err, KAP_EINVAL, "[auth] bcrypt-cost must be from 4 to 31, not %lld",
                         (long long)auth->bcrypt_cost);
-    if (http->max_write_bytes <= 0 || http->max_connections <= 0)
-        return kap_fail(err, KAP_EINVAL, "[http] max-write-size and max-connections must be more than 0");
+    if (http->max_write_bytes <= 0 || http->max_connections < 0)
+        return kap_fail(err, KAP_EINVAL, "[http] max-write-size must be more than 0, and max-connections 0 or more");
     if (http->max_header_bytes < 8192 || http->max_header_bytes > 1048576)
         return kap_fail(err, KAP_EINVAL, "[http] max-header-size must be from 8192 to 1048576 bytes, not %lld",
                         (long long)http->max_header_bytes);

@@ -65,7 +65,6 @@ static void http_init(void *config)
         .shared_secret = KAP_STR(""),
         .shutdown_timeout_ns = 10 * KAP_S,
         .max_write_bytes = 128 << 20,
-        .max_connections = 16384,
         .max_header_bytes = 32768,
     };
 }
@@ -101,7 +100,8 @@ static const struct kap_prop http_props[] = {
     SECRET(STRING, struct kap_config_http, shared_secret, "shared-secret", "Key that signs JSON web tokens."),
     KEY(INT, struct kap_config_http, max_write_bytes, "max-write-size",
         "Largest body of a write, uncompressed, in bytes."),
-    KEY(INT, struct kap_config_http, max_connections, "max-connections", "Largest number of concurrent connections."),
+    KEY(INT, struct kap_config_http, max_connections, "max-connections",
+        "Largest number of concurrent connections. With 0, it follows the limit of open files."),
     KEY(INT, struct kap_config_http, max_header_bytes, "max-header-size",
         "Largest size of the URL and headers of a request: a number of bytes from 8192 to 1048576. Each connection "
         "takes a little more memory than this. With user-header, a value below 32768 counts as 32768."),

@@ -7,6 +7,7 @@
 #include "base/threads/activity.h"
 #include "base/network/blocked_addresses.h"
 #include "base/network/socket_owner.h"
+#include "base/logging/log_output.h"
 #include "base/memory/mem.h"
 #include "base/system/memory_size.h"
 #include "base/daemon/shadow.h"
@@ -35,8 +36,10 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* Number of file descriptors that are reserved for everything except HTTP connections. */
+/* Number of file descriptors that are reserved for everything except HTTP connections, but at most half of all. */
 #define RESERVED_FILES 512
+/* However small the memory is, it does not lower the default of [http] max-connections below this. */
+#define MIN_DEFAULT_CONNECTIONS 16384
 
 static struct kap_cluster_options make_cluster_options(struct kap_daemon *d)
 {
@@ -392,21 +395,25 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
                           &d->oncall, err);
 }
 
-/* Raises the limit of open files to the maximum, and returns how many of the `wanted` HTTP connections it allows.
- * RESERVED_FILES descriptors are left for databases, other members and handlers. */
-static unsigned limit_connections(int64_t wanted)
+/* Raises the limit of open files to the maximum, and returns the limit of HTTP connections. Descriptors are left for
+ * databases, other members and handlers. Without `max-connections`, the buffers of the connections may take half of the
+ * memory, because the limit of open files is often a million or more. */
+static unsigned limit_connections(const struct kap_config_http *http)
 {
+    const int64_t affordable = (int64_t)(kap_read_memory_limit() / 2) / http->max_header_bytes;
+    const int64_t wanted = http->max_connections ? http->max_connections : KAP_MAX(affordable, MIN_DEFAULT_CONNECTIONS);
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) != 0)
-        return (unsigned)wanted;
+        return (unsigned)KAP_MIN(wanted, INT32_MAX);
     files.rlim_cur = files.rlim_max;
     (void)setrlimit(RLIMIT_NOFILE, &files);
-    const int64_t most = files.rlim_max > RESERVED_FILES ? (int64_t)files.rlim_max - RESERVED_FILES : RESERVED_FILES;
-    if (files.rlim_max == RLIM_INFINITY || wanted <= most)
-        return (unsigned)wanted;
-    kap_log(KAP_LOG_INFO, "http", "fewer connections than [http] max-connections: the limit of open files is too low",
-            kap_kv_i("connections", most), kap_kv_i("open_files", (int64_t)files.rlim_max));
-    return (unsigned)most;
+    const int64_t open_files = (int64_t)KAP_MIN(files.rlim_max, (rlim_t)INT32_MAX);
+    const int64_t most = open_files - KAP_MIN(open_files / 2, RESERVED_FILES);
+    if (http->max_connections > most)
+        kap_log(KAP_LOG_INFO, "http",
+                "fewer connections than [http] max-connections: the limit of open files is too low",
+                kap_kv_i("connections", most), kap_kv_i("open_files", open_files));
+    return (unsigned)KAP_MIN(wanted, most);
 }
 
 /* Creates the module that copies the audit and the history between members. */
@@ -436,7 +443,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .private_key_file = http->https_private_key.p,
         .log_requests = http->log_enabled,
         .omits_accepted_writes = !http->log_accepted_writes,
-        .max_connections = limit_connections(http->max_connections),
+        .max_connections = limit_connections(http),
         /* A proxy for single sign-on sends large cookies and tokens. */
         .max_header_bytes = (size_t)KAP_MAX(http->max_header_bytes, http->user_header.n ? 32768 : 0),
         .max_large_bytes = (size_t)http->max_write_bytes,
@@ -726,6 +733,7 @@ enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reloa
     close_all(&d);
     if (status == KAP_OK)
         kap_log(KAP_LOG_INFO, "run", "server shutdown completed");
+    kap_log_flush();
     if (d.has_stuck_task) /* The start of a task is still running, and uses data that exit() would free. */
         _exit(status == KAP_OK ? 0 : 1);
     return status;

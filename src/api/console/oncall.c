@@ -371,7 +371,7 @@ const struct kap_route kap_routes_oncall[] = {
     { "POST", "/oncall/preview", preview_schedule, KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT, 0, "shifts" },
     { "POST", "/oncall/", handle_define, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "if-version" },
     { "DELETE", "/oncall/", handle_delete, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "force if-version" },
-    { "POST", "/oncall/overrides", define_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
+    { "POST", "/oncall/overrides", define_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 128 << 10 },
     { "DELETE", "/oncall/overrides/", delete_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

@@ -3,6 +3,8 @@
 #include "api/http/connections.h"
 
 #include "api/http/request.h"
+#include "base/daemon/problems.h"
+#include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/network/socket_owner.h"
 #include "base/threads/thread.h"
@@ -25,6 +27,9 @@
 #define CHECKS_PER_MS 4    /* So many connections make that interval a millisecond longer. */
 #define FAST_CHECK_MS 1000 /* The interval while a request is incomplete or a client has hung up. */
 #define SLOW_CHECK_MS 5000 /* The interval while any other connections are open. */
+
+/* An eighth of the connections is kept free for new clients, but at most this many. */
+enum { MAX_SPARE_CONNECTIONS = 256 };
 
 struct kap_connection {
     struct kap_connections *watchdog;
@@ -53,7 +58,8 @@ struct kap_connections {
     kap_mutex lock;
     /* All `n` connections, indexed by file descriptor. */
     struct kap_connection **by_fd;
-    size_t nby_fd, n;
+    size_t nby_fd;
+    _Atomic size_t n; /* It may be read without the lock. */
     bool is_stopping;
 };
 
@@ -86,13 +92,18 @@ bool kap_connection_has_missed_response(const struct kap_connection *c)
     return kap_connection_is_hung_up(c) && ioctl(c->fd, TIOCOUTQ, &unacknowledged) == 0 && unacknowledged > 0;
 }
 
+static bool has_unread_data(const struct kap_connection *c)
+{
+    int unread = 0;
+    return ioctl(c->fd, FIONREAD, &unread) != 0 || unread > 0;
+}
+
 /* Returns whether the client has hung up and all its data has been read. It polls the socket again, because
  * `is_hung_up` may have been set for an earlier connection with the same descriptor. */
 static bool peer_is_gone(struct kap_connection *c)
 {
-    int unread = 0;
     c->is_hung_up = kap_connection_is_hung_up(c);
-    return c->is_hung_up && ioctl(c->fd, FIONREAD, &unread) == 0 && unread == 0;
+    return c->is_hung_up && !has_unread_data(c);
 }
 
 static bool took_too_long(const struct kap_connection_limits *l, enum kap_connection_stage stage, int64_t age_ns)
@@ -131,6 +142,47 @@ static bool check_connection(struct kap_connection *c, int64_t now)
     return c->is_hung_up || stage == KAP_CONNECTION_HEAD || stage == KAP_CONNECTION_BODY;
 }
 
+/* --- Room for new clients --- */
+
+bool kap_connections_are_crowded(const struct kap_connections *w)
+{
+    const size_t limit = w->limits.count;
+    return limit && w->n > limit - KAP_MIN((limit + 7) / 8, (size_t)MAX_SPARE_CONNECTIONS);
+}
+
+/* At the limit, shuts down the connection that has been idle for the longest time. One that has just been opened or
+ * used is spared, because its next request is probably on its way. The caller holds the lock. */
+static void make_room(struct kap_connections *w)
+{
+    if (!w->limits.count || w->n < w->limits.count)
+        return;
+    struct kap_connection *oldest = NULL;
+    int64_t oldest_ns = now_ns() - KAP_CONNECTION_PATIENCE_NS;
+    for (size_t fd = 0; fd < w->nby_fd; fd++) {
+        struct kap_connection *c = w->by_fd[fd];
+        if (!c || c->is_shut_down || c->stage != KAP_CONNECTION_IDLE || c->since_ns >= oldest_ns || has_unread_data(c))
+            continue;
+        oldest = c;
+        oldest_ns = c->since_ns;
+    }
+    if (oldest)
+        shut_down_connection(oldest, KAP_CONNECTION_IDLE);
+}
+
+/* Raises the problem while the server is crowded. The caller must not hold the lock. */
+static void report_crowding(const struct kap_connections *w)
+{
+    if (!kap_connections_are_crowded(w))
+        return;
+    if (!kap_problem_is_open(KAP_PROBLEM_CONNECTIONS_WAIT, KAP_STR("")))
+        kap_log(KAP_LOG_WARN, "http", "nearly all HTTP connections are in use, so clients have to reconnect",
+                kap_kv_i("limit", (int64_t)w->limits.count));
+    kap_problem_raise(KAP_PROBLEM_CONNECTIONS_WAIT, KAP_STR(""),
+                      "nearly all %zu HTTP connections are in use, so clients have to reconnect: raise the limit of "
+                      "open files (LimitNOFILE, ulimit -n), or [http] max-connections",
+                      w->limits.count);
+}
+
 /* --- The watchdog's thread --- */
 
 static void note_hang_ups(struct kap_connections *w, const struct epoll_event *events, int n)
@@ -150,7 +202,8 @@ static void note_hang_ups(struct kap_connections *w, const struct epoll_event *e
 static int check_all_connections(struct kap_connections *w)
 {
     const int64_t now = now_ns();
-    bool soon = false;
+    bool soon = kap_connections_are_crowded(w);
+    make_room(w);
     for (size_t fd = 0; fd < w->nby_fd; fd++)
         if (w->by_fd[fd])
             soon |= check_connection(w->by_fd[fd], now);
@@ -171,6 +224,7 @@ static void *run_watchdog(void *arg)
         if (is_due)
             checked_ns = now_ns();
         kap_unlock(&w->lock);
+        report_crowding(w);
         const int n = epoll_wait(w->epoll, events, KAP_COUNT(events), timeout_ms);
         kap_lock(&w->lock);
         note_hang_ups(w, events, n);
@@ -236,10 +290,7 @@ void kap_connections_free(struct kap_connections *w)
 
 size_t kap_connections_count(struct kap_connections *w)
 {
-    kap_lock(&w->lock);
-    const size_t n = w->n;
-    kap_unlock(&w->lock);
-    return n;
+    return w->n;
 }
 
 /* --- Registering connections --- */
@@ -296,8 +347,10 @@ struct kap_connection *kap_connection_open(struct kap_connections *w, int fd)
     /* The socket is in the library's epoll instance as well. This one only reports hang-ups. */
     if (!add_fd(w, fd, EPOLLRDHUP | EPOLLET))
         c->is_hung_up = true; /* Without epoll the connection is polled every second instead. */
+    make_room(w);
     kap_unlock(&w->lock);
-    if (is_first)
+    report_crowding(w);
+    if (is_first || w->n == w->limits.count)
         wake_watchdog(w);
     return c;
 }

@@ -7,6 +7,10 @@
  * A client that closes only its sending side after a complete request still gets its response, unless that is an
  * endless stream.
  *
+ * The watchdog also keeps room for new clients. Near the limit of connections the server is crowded, and ends each
+ * connection after its response, which no client can miss. At the limit, the connection that has been idle for the
+ * longest time is shut down.
+ *
  * httpd.c registers each connection and reports its stages. All functions are thread-safe. */
 #ifndef KAP_API_HTTP_CONNECTIONS_H
 #define KAP_API_HTTP_CONNECTIONS_H
@@ -34,12 +38,13 @@ enum kap_connection_stage {
     KAP_CONNECTION_STREAM, /* A streamed response, which may be endless, is being sent. */
 };
 
-/* The timeouts after which a connection is shut down. */
+/* The limits at which a connection is shut down. */
 struct kap_connection_limits {
     int64_t idle_ns;    /* For the first line of a request. */
     int64_t head_ns;    /* For all headers together. */
     int64_t silence_ns; /* Between two pieces of a body. */
     int64_t hung_up_ns; /* Without progress, once the client has hung up. */
+    size_t count;       /* The largest number of connections, or 0 for any number. */
 };
 
 /* Creates the watchdog, which tracks all open connections, and starts its thread. The caller frees the result. */
@@ -48,6 +53,8 @@ enum kap_status kap_connections_new(const struct kap_connection_limits *limits, 
 void kap_connections_free(struct kap_connections *w); /* All connections must have been closed. Accepts NULL. */
 /* Returns the number of open connections. */
 size_t kap_connections_count(struct kap_connections *w);
+/* Returns whether so few further connections are possible that none should stay open after its response. */
+bool kap_connections_are_crowded(const struct kap_connections *w);
 
 /* Starts watching an accepted socket. The watchdog owns the result. */
 struct kap_connection *kap_connection_open(struct kap_connections *w, int fd);

@@ -45,6 +45,7 @@ enum { MANY_CONNECTIONS = 32 };
 
 struct kap_http_thread {
     struct MHD_Daemon *daemon;
+    unsigned max_connections;
     pthread_t thread;
     /* An eventfd that interrupts the thread's poll(). */
     int wake;
@@ -275,7 +276,11 @@ static void *run_event_loop(void *arg)
         kap_admission_begin_pass(t->admission);
         if (t->resume_at_ns && kap_clock_mono(&kap_clock_system) >= t->resume_at_ns)
             resume_accepting(t);
+        const bool was_full = count_connections(t) >= t->max_connections;
         MHD_run(t->daemon);
+        /* At its limit the library stops polling the listener, and resumes that only in the pass after a close. */
+        if (was_full && count_connections(t) < t->max_connections)
+            wake_thread(t);
         t->has_many_connections = count_connections(t) >= MANY_CONNECTIONS;
         if (t->watches)
             call_watches(t);
@@ -304,10 +309,12 @@ static void thread_free(struct kap_http_thread *t)
     kap_free(t);
 }
 
-enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, struct kap_http_thread **ret, struct kap_error *err)
+enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, unsigned max_connections, struct kap_http_thread **ret,
+                                      struct kap_error *err)
 {
     struct kap_http_thread *t = KAP_NEW(struct kap_http_thread);
     t->daemon = daemon;
+    t->max_connections = max_connections;
     t->admission = kap_admission_new();
     t->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     t->interactive_sockets = epoll_create1(EPOLL_CLOEXEC);

@@ -15,8 +15,9 @@
 struct kap_http_thread;
 
 /* Starts a thread for `daemon`, which must use epoll and have no thread of its own. Takes ownership of `daemon`, even
- * on failure (KAP_EIO). */
-enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, struct kap_http_thread **ret, struct kap_error *err);
+ * on failure (KAP_EIO). `max_connections` is the daemon's limit. */
+enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, unsigned max_connections, struct kap_http_thread **ret,
+                                      struct kap_error *err);
 
 /* Stops the thread, closes its connections and frees `t`. No connection may be suspended. */
 void kap_http_thread_stop(struct kap_http_thread *t);

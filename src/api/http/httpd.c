@@ -7,6 +7,7 @@
  * suspended. */
 #include "api/http/httpd.h"
 
+#include "api/http/body_values.h"
 #include "api/http/certificate.h"
 #include "api/http/header_limit.h"
 #include "api/http/origin.h"
@@ -297,12 +298,15 @@ static void pass_to_pool(struct kap_request *rq)
                  run_call, rq);
 }
 
-/* Calls the route's handler, unless the route is strict and the request has unknown parameters. */
+/* Calls the route's handler, unless the body has too many values, or the route is strict and the request has unknown
+ * parameters. */
 static void run_route(struct kap_request *rq)
 {
     /* The thread's activity is labelled with the pattern, because the path may contain a secret. */
     KAP_WORK_ON(work, KAP_WORK_REQUEST,
                 { kap_str(rq->route->method), kap_str(rq->route->pattern + strspn(rq->route->pattern, "/")) });
+    if (!kap_request_admit_values(rq))
+        return;
     kap_request_find_unknown(rq);
     if (rq->unknown && rq->route->flags & KAP_ROUTE_STRICT)
         kap_reply_error(rq, 400, "the request is not understood");
@@ -483,6 +487,8 @@ static enum MHD_Result send_response(struct kap_request *rq)
         st->server_errors++;
     else if (rq->status >= 400)
         st->client_errors++;
+    if (kap_connections_are_crowded(rq->server->connections))
+        kap_reply_header(rq, "Connection", "close");
     return kap_request_send_response(rq);
 }
 
@@ -823,6 +829,12 @@ enum kap_status kap_httpd_reload_certificate(struct kap_httpd *h, struct kap_err
     return KAP_OK;
 }
 
+/* Returns the limit of connections for one thread. */
+static unsigned get_thread_share(const struct kap_httpd *h)
+{
+    return (h->options.max_connections + h->options.threads - 1) / h->options.threads;
+}
+
 /* Creates the library's daemon for one connection thread. The daemon takes ownership of `listener`. */
 static struct MHD_Daemon *new_daemon(struct kap_httpd *h, int listener)
 {
@@ -837,7 +849,7 @@ static struct MHD_Daemon *new_daemon(struct kap_httpd *h, int listener)
             tls[1] = (struct MHD_OptionItem){ MHD_OPTION_HTTPS_PRIORITIES, 0, h->tls_priorities };
         tls[2] = (struct MHD_OptionItem){ MHD_OPTION_END, 0, NULL };
     }
-    const unsigned share = (h->options.max_connections + h->options.threads - 1) / h->options.threads;
+    const unsigned share = get_thread_share(h);
     /* The increment lets the library read a body into as much of the buffer as possible, which saves system calls. */
     const size_t buffer_bytes = kap_header_limit_compute_buffer(h->options.max_header_bytes);
     return MHD_start_daemon(flags, 0, should_accept, h, handle_request, h, MHD_OPTION_EXTERNAL_LOGGER,
@@ -857,15 +869,17 @@ static enum kap_status start_thread(struct kap_httpd *h, struct kap_error *err)
     struct MHD_Daemon *daemon = listener < 0 ? NULL : new_daemon(h, listener);
     if (daemon == NULL)
         return kap_fail(err, KAP_EIO, "cannot serve HTTP on %s", h->address);
-    KAP_TRY(kap_http_thread_start(daemon, &h->threads[h->nthreads], err));
+    KAP_TRY(kap_http_thread_start(daemon, get_thread_share(h), &h->threads[h->nthreads], err));
     h->nthreads++;
     return KAP_OK;
 }
 
 enum kap_status kap_httpd_start(struct kap_httpd *h, struct kap_error *err)
 {
+    struct kap_connection_limits limits = connection_limits;
+    limits.count = h->options.max_connections;
     KAP_TRY(bind_address(h, err));
-    KAP_TRY(kap_connections_new(&connection_limits, &h->connections, err));
+    KAP_TRY(kap_connections_new(&limits, &h->connections, err));
     h->own_calls = kap_pool_new("http call", h->options.workers);
     h->waiting_calls = kap_pool_new("http call", WAITING_POOL_THREADS);
     h->probes = kap_pool_new("http call", 1);

@@ -1,11 +1,13 @@
 sources += files(
     'admission.c',
     'bodies.c',
+    'body_values.c',
     'certificate.c',
     'connections.c',
     'header_limit.c',
     'http_thread.c',
     'httpd.c',
+    'long_response.c',
     'origin.c',
     'request.c',
     'request_body.c',
