@@ -364,7 +364,9 @@ paths:
       responses:
         '200': {description: All alerts were accepted.}
         '400': {description: 'Some alerts are invalid; the others were accepted.', content: {application/json: {schema: {type: string}}}}
+        '413': {description: The body is too large or has too many values; no alert was accepted.}
         '422': {description: An alert has no labels; no alert was accepted.}
+        '429': {description: 'Memory is exhausted, so new alerts of topics with many were refused; the others were accepted.', content: {application/json: {schema: {type: string}}}}
         '503': {description: 'The member takes no data, or the leader has not confirmed the alerts within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}

@@ -45,9 +45,35 @@ int fsync(int fd)
     return (int)syscall(SYS_fsync, fd);
 }
 
+/* Returns whether the file's path contains the text of the impairment "stalled-sync". */
+static bool is_sync_stalled(int fd)
+{
+    char name[4096], text[100] = "", path[4096] = "";
+    if (!is_impaired("stalled-sync"))
+        return false;
+    snprintf(name, sizeof name, "%s/stalled-sync", getenv("KAP_IMPAIRMENTS"));
+    FILE *f = fopen(name, "re");
+    if (!f)
+        return false;
+    const bool has_text = fgets(text, sizeof text, f) != NULL;
+    fclose(f);
+    snprintf(name, sizeof name, "/proc/self/fd/%d", fd);
+    return has_text && readlink(name, path, sizeof path - 1) > 0 && strstr(path, text);
+}
+
+/* Only the thread `log` writes the log file. */
+ssize_t write(int fd, const void *buf, size_t n)
+{
+    while (is_thread("log") && is_impaired("stalled-log"))
+        usleep(100000);
+    return syscall(SYS_write, fd, buf, n);
+}
+
 int fdatasync(int fildes)
 {
     wait_for_disk();
+    while (is_sync_stalled(fildes))
+        usleep(10000);
     if (!is_impaired("failing-sync"))
         return (int)syscall(SYS_fdatasync, fildes);
     errno = EIO;

@@ -71,12 +71,9 @@ class Logins(unittest.TestCase):
             self.assertIn(result, subprocess.run(command, capture_output=True, text=True, timeout=60).stdout)
 
     def test_alerts_and_silences_have_limits(self):
-        large = [{'labels': {'alertname': 'Long', 'a': 'x' * (128 << 10)}}, {'labels': {f'a{i}': 'x' for i in range(1001)}},
-                 {'labels': {'a': 'x'}, 'annotations': {'a': 'x' * (1 << 20)}}, {'labels': {'a': 'x'}, 'generatorURL': 'x' * 300000}]
         fitting = {'labels': {'alertname': 'Fits', 'a': 'x' * 100000}, 'annotations': {'a': 'x' * 1000000}}
-        self.assertRegex(self.call('rita', 'POST', '/api/v2/alerts', [*large, fitting], 400),
-                         '"Long" is too large.* at most 131072; .*1001 labels: at most 1000; .*annotations .* 1048576; .*generatorURL .* 262144$')
-        wait_for('the other alert is accepted', lambda: [a['labels']['alertname'] for a in self.call('rita', 'GET', '/api/v2/alerts')] == ['Fits'])
+        self.call('rita', 'POST', '/api/v2/alerts', [fitting])
+        wait_for('the alert is whole', lambda: [a['annotations'] for a in self.call('rita', 'GET', '/api/v2/alerts')] == [fitting['annotations']])
         for key, limit in ('comment', 65536), ('author', 1024):
             silence = {'topic': 't', 'duration': '1h'}
             self.call('root', 'POST', '/alerts/silences', silence | {key: 'x' * limit})

@@ -4,6 +4,7 @@
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/topics/routing.h"
+#include "api/v1/posted_limits.h"
 #include "api/v1/resource.h"
 #include "base/daemon/problems.h"
 #include "base/encoding/json_member.h"
@@ -13,8 +14,7 @@
 #include "stream/engine/budget.h"
 
 enum {
-    /* While memory is short, a description or a note is cut to this many bytes, and so is the value of a label. */
-    SHORT_TEXT_BYTES = 1000,
+    /* While memory is short, the value of an open-ended alert's label is cut to this many bytes. */
     SHORT_LABEL_BYTES = 200,
     /* A topic can have this many open alerts even beyond the limits of check_room(), so that a flood for one team does
      * not stop the pages of the others. */
@@ -76,10 +76,10 @@ static struct kap_str name_sender(struct kap_request *rq, const json_t *labels)
 static void cut_texts(struct kap_request *rq, struct kap_str *text, json_t *labels)
 {
     const struct kap_str sender = name_sender(rq, labels);
-    bool has_cut = text->n > SHORT_TEXT_BYTES;
+    bool has_cut = text->n > KAP_SHORT_TEXT_BYTES;
     if (has_cut)
         *text = kap_str(kap_arena_printf(kap_request_arena(rq), "%.*s [cut, because Kapacitor is short of memory]",
-                                         KAP_STR_ARG(kap_utf8_cut(*text, SHORT_TEXT_BYTES))));
+                                         KAP_STR_ARG(kap_utf8_cut(*text, KAP_SHORT_TEXT_BYTES))));
     for (void *it = json_object_iter(labels); it; it = json_object_iter_next(labels, it)) {
         const struct kap_str value = kap_json_text(json_object_iter_value(it));
         if (value.n <= SHORT_LABEL_BYTES)
@@ -92,18 +92,26 @@ static void cut_texts(struct kap_request *rq, struct kap_str *text, json_t *labe
                           "the long texts in the alerts of the sender %s are cut, because memory is short", sender.p);
 }
 
-/* Returns KAP_ELIMIT if the event would open an alert while 85 % of the memory is in use, or while 100,000 alerts are
- * open (KAP_OPEN_ENDED_ROWS_MAX). A topic with fewer than SPARE_ALERTS open alerts is exempt. */
+/* Returns KAP_ELIMIT if the event would open an alert while 85 % of the memory is in use, or one that never expires
+ * while 100,000 alerts are open (KAP_OPEN_ENDED_ROWS_MAX). A topic with fewer than SPARE_ALERTS open alerts is exempt.
+ */
 static enum kap_status check_room(const struct kap_api *api, const struct kap_event *ev,
                                   enum kap_memory_pressure pressure, struct kap_error *err)
 {
     const size_t nopen = kap_topics_count_open_rows(api->topics);
-    if ((pressure != KAP_MEMORY_EXHAUSTED && nopen < KAP_OPEN_ENDED_ROWS_MAX) ||
+    if ((pressure != KAP_MEMORY_EXHAUSTED && (nopen < KAP_OPEN_ENDED_ROWS_MAX || !kap_event_is_open_ended(ev))) ||
         kap_topics_count_open_in_topic(api->topics, ev->topic) < SPARE_ALERTS ||
         kap_topics_get_row_level(api->topics, (struct kap_row_name){ ev->topic, ev->id }) != KAP_LEVEL_OK)
         return KAP_OK;
-    return kap_fail(err, KAP_ELIMIT, "%s%zu alerts are open, and this one would never expire: end some first",
-                    pressure == KAP_MEMORY_EXHAUSTED ? "memory is exhausted, " : "", nopen);
+    if (pressure == KAP_MEMORY_EXHAUSTED)
+        return kap_fail(err, KAP_ELIMIT, "memory is exhausted, and %zu alerts are open: end some first", nopen);
+    return kap_fail(err, KAP_ELIMIT, "%zu alerts are open, and this one would never expire: end some first", nopen);
+}
+
+static void report_refusal(struct kap_str sender, struct kap_str topic, const char *why)
+{
+    kap_problem_raise(KAP_PROBLEM_ALERTS_REFUSED, sender, "an alert of the sender %s for %.*s was refused: %s",
+                      sender.p, KAP_STR_ARG(topic), why);
 }
 
 /* Passes the alert to the leader for its topic, if check_room() accepts it or a person has raised it. */
@@ -134,9 +142,7 @@ enum kap_status kap_api_submit_open_ended(const struct kap_api *api, struct kap_
         copy.topic = topics[i];
         if (submit_to_topic(api, &copy, pressure, err) == KAP_OK)
             continue;
-        const struct kap_str sender = name_sender(rq, alert->labels);
-        kap_problem_raise(KAP_PROBLEM_ALERTS_REFUSED, sender, "an alert of the sender %s for %.*s was refused: %s",
-                          sender.p, KAP_STR_ARG(topics[i]), err->msg);
+        report_refusal(name_sender(rq, alert->labels), topics[i], err->msg);
         status = err->status;
     }
     return status;
@@ -149,6 +155,27 @@ void kap_api_submit_annotation(const struct kap_api *api, struct kap_request *rq
         cut_texts(rq, &annotation.text, NULL);
     kap_command_annotate(&annotation, &command);
     send_command(api, &command);
+}
+
+/* --- The limits of posted alerts --- */
+
+void kap_api_cut_posted(struct kap_request *rq, json_t *alert, enum kap_memory_pressure pressure)
+{
+    if (!kap_posted_alert_cut(alert, pressure != KAP_MEMORY_AMPLE))
+        return;
+    const struct kap_str sender = name_sender(rq, json_object_get(alert, "labels"));
+    kap_problem_raise(KAP_PROBLEM_TEXTS_CUT, sender,
+                      "the long texts in the alerts of the sender %s are cut, because %s", sender.p,
+                      pressure == KAP_MEMORY_AMPLE ? "the alerts are too large" : "memory is short");
+}
+
+enum kap_status kap_api_admit_posted(const struct kap_api *api, struct kap_request *rq, const struct kap_event *ev,
+                                     const json_t *labels, enum kap_memory_pressure pressure, struct kap_error *err)
+{
+    if (ev->level == KAP_LEVEL_OK || check_room(api, ev, pressure, err) == KAP_OK)
+        return KAP_OK;
+    report_refusal(name_sender(rq, labels), ev->topic, err->msg);
+    return KAP_ELIMIT;
 }
 
 /* --- Pings --- */

@@ -8,6 +8,7 @@
 #include "alerts/state/lifecycle/annotations.h"
 #include "alerts/state/topics/recipients.h"
 #include "api/v1/api.h"
+#include "stream/engine/budget.h"
 
 /* Returns KAP_ESTATE while this member accepts no alerts. The request should then be repeated later or at another
  * member. */
@@ -28,6 +29,13 @@ enum kap_status kap_api_submit_open_ended(const struct kap_api *api, struct kap_
                                           size_t n, struct kap_error *err);
 /* Passes a new text for an open-ended alert to the leader. While memory is short, a long one is cut. */
 void kap_api_submit_annotation(const struct kap_api *api, struct kap_request *rq, struct kap_annotation annotation);
+/* Cuts an alert in Alertmanager's JSON to the limits of api/v1/posted_limits.h, and raises a problem if something is
+ * lost. */
+void kap_api_cut_posted(struct kap_request *rq, json_t *alert, enum kap_memory_pressure pressure);
+/* Returns KAP_ELIMIT, and raises a problem, if memory is exhausted and the event of a posted alert would open a further
+ * alert in a topic that has many. */
+enum kap_status kap_api_admit_posted(const struct kap_api *api, struct kap_request *rq, const struct kap_event *ev,
+                                     const json_t *labels, enum kap_memory_pressure pressure, struct kap_error *err);
 /* Returns whether a ping says that its job has failed, as the clients of Cronitor and Uptime Kuma do. The route must
  * list the parameters KAP_PING_PARAMETERS. */
 bool kap_api_is_failure_ping(const struct kap_request *rq);

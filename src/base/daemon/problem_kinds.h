@@ -80,8 +80,8 @@ KIND(LINES_WITHOUT_TIME, "LinesWithoutTime", "database", CLUSTER, WARNING, 0, NE
      "Say whether such lines are copies, with [`kapacitor equal-points`](../reference/cluster.md#equal-points).")
 KIND(WRITES_REFUSED, "WritesRefused", "database", CLUSTER, CRITICAL, 0, 60, 30,
      "Writes to the database {subject} [are/were] refused",
-     "More points arrive than the tasks can process, so [writers get the status 503](../guides/writers.md). "
-     "The problem ends 30 s after the last refusal.",
+     "More points arrive than the tasks can process, so [writers get the status 503](../guides/writers.md), or "
+     "keep waiting and may drop points. The problem ends 30 s after that.",
      "Find the costly task with `kapacitor task top`, and simplify or disable it, or add processors.")
 KIND(INPUT_BEHIND, "InputBehind", "input", CLUSTER, CRITICAL, 10, 60, 0,
      "The Kafka input {subject} [is/was] behind",
@@ -295,12 +295,12 @@ KIND(RESPONDER_UNKNOWN, "ResponderUnknown", "responder", CLUSTER, WARNING, 0, NE
      "Correct the name in the sender, define a schedule with that name, or add it to a person's `names`.")
 KIND(TEXTS_CUT, "TextsCut", "sender", CLUSTER, WARNING, 0, 0, 150,
      "Alerts of {subject} [lose/lost] their long texts",
-     "[Memory is short](../reference/senders.md#limits), so the descriptions and labels of the sender's alerts are cut.",
+     "[Memory is short or the alerts are too large](../reference/senders.md#limits), so the sender's texts are cut.",
      "End old alerts with `kapacitor alert end`, and make the sender use aliases and close its alerts.")
 KIND(ALERTS_REFUSED, "AlertsRefused", "sender", CLUSTER, CRITICAL, 0, 0, 150,
      "New alerts of {subject} [are/were] refused",
      "The server uses 85 % of its memory, or has 100,000 open alerts. So it "
-     "[refuses](../reference/senders.md#limits) further alerts that never expire, and they page nobody.",
+     "[refuses](../reference/senders.md#limits) further alerts in topics that have many, and these page nobody.",
      "End old alerts with `kapacitor alert end`, and make the sender use aliases and close its alerts.")
 
 /* The server process and its files. */
@@ -333,10 +333,11 @@ KIND(LOG_LINES_DROPPED, "LogLinesDropped", "", MEMBER, WARNING, 0, 0, 60,
      "{host} [drops/dropped] lines of its log",
      "In the last minute, lines could not be written to [the log](monitoring.md#the-log).",
      "Check the program that reads the log, or the disk of the log file.")
-KIND(CONNECTIONS_WAIT, "ConnectionsWait", "", MEMBER, WARNING, 0, 0, 60,
-     "{host} [lacks/lacked] file descriptors",
-     "In the last minute, the server lacked file descriptors or memory to accept an HTTP connection.",
-     "Raise the limit of open files, with `LimitNOFILE` or `ulimit -n`.")
+KIND(CONNECTIONS_WAIT, "ConnectionsWait", "", MEMBER, CRITICAL, 0, 0, 60,
+     "{host} [is/was] short of connections",
+     "In the last minute, nearly all [HTTP connections](../reference/files.md#limits) were in use, so that clients "
+     "had to reconnect. Or the server lacked file descriptors or memory to accept one.",
+     "Raise the limit of open files, with `LimitNOFILE` or `ulimit -n`, or raise `[http] max-connections`.")
 KIND(SHADOW_MODE, "ShadowMode", "", MEMBER, ERROR, 0, NEVER, POLLED,
      "{host} [is/was] in shadow mode",
      "The server sends nothing during a [trial](../start/migration.md#a-trial-beside-production).",

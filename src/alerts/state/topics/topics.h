@@ -186,10 +186,9 @@ enum kap_status kap_topics_events_json(struct kap_topics *ts, struct kap_str top
 /* Writes the state of one event ID, with its details. */
 enum kap_status kap_topics_event_json(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
                                       struct kap_json *j, struct kap_error *err);
-/* Calls `fn` with the encoded latest event (alerts/state/events/event.h) of each ID that has at least the level `min`,
- * sorted by topic and ID in byte order. `fn` must not call the registry. */
-void kap_topics_each_event(struct kap_topics *ts, enum kap_level min, void (*fn)(void *ctx, struct kap_str packed),
-                           void *ctx);
+/* Sets `*ret` to the topic and ID of each alert whose level is not OK, sorted by both in byte order, and returns their
+ * number. The caller frees the array, whose strings are in the arena. */
+size_t kap_topics_list_open_names(struct kap_topics *ts, struct kap_arena *arena, struct kap_row_name **ret);
 /* Writes {"link":..,"topic":..,"handlers":[..]} with the defined handlers whose IDs match the pattern. Inline handlers
  * are not listed. */
 enum kap_status kap_topics_handlers_json(struct kap_topics *ts, const char *self, struct kap_str topic,

@@ -273,22 +273,28 @@ static const struct kap_state **get_sorted_states(const struct kap_table *states
     return v;
 }
 
-void kap_topics_each_event(struct kap_topics *ts, enum kap_level min, void (*fn)(void *ctx, struct kap_str packed),
-                           void *ctx)
+size_t kap_topics_list_open_names(struct kap_topics *ts, struct kap_arena *arena, struct kap_row_name **ret)
 {
+    struct kap_row_name *names = NULL;
+    size_t ntopics, n = 0, cap = 0;
     kap_lock(&ts->lock);
-    size_t ntopics;
     KAP_AUTO_FREE struct item *topics = get_sorted_items(ts->topics, &ntopics);
     for (size_t i = 0; i < ntopics; i++) {
         const struct kap_topic *t = topics[i].value;
-        if (!t->is_listed || kap_topic_level(t) < min)
+        if (!t->is_listed || kap_topic_level(t) == KAP_LEVEL_OK)
             continue;
+        const struct kap_str topic = kap_arena_str(arena, topics[i].name);
         KAP_AUTO_FREE const struct kap_state **states = get_sorted_states(&t->states);
-        for (size_t k = 0; k < t->states.n; k++)
-            if (states[k]->level >= min)
-                fn(ctx, kap_state_get_event(ts, t, states[k]));
+        for (size_t k = 0; k < t->states.n; k++) {
+            if (states[k]->level == KAP_LEVEL_OK)
+                continue;
+            KAP_GROW(names, cap, n + 1);
+            names[n++] = (struct kap_row_name){ topic, kap_arena_str(arena, kap_state_id(states[k])) };
+        }
     }
     kap_unlock(&ts->lock);
+    *ret = names;
+    return n;
 }
 
 enum kap_status kap_topics_event_json(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,

@@ -4,6 +4,7 @@
 #include "api/compat/alertmanager/alertmanager.h"
 
 #include "alerts/state/inhibition/inhibitions.h"
+#include "api/http/long_response.h"
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -64,7 +65,6 @@ bool kap_filter_read(struct kap_request *rq, struct kap_filter *ret)
 /* The parameters of a request for alerts. */
 struct query {
     const struct kap_api *api;
-    struct kap_arena *arena;
     struct kap_filter filter;
     /* Which states of alerts the request includes. */
     bool active, silenced, inhibited;
@@ -99,7 +99,7 @@ static bool read_bool_parameter(struct kap_request *rq, const char *parameter)
 static bool read_query(const struct kap_api *api, struct kap_request *rq, struct query *q)
 {
     struct kap_error err;
-    *q = (struct query){ .api = api, .arena = kap_request_arena(rq), .now_ns = kap_clock_wall(api->clock) };
+    *q = (struct query){ .api = api, .now_ns = kap_clock_wall(api->clock) };
     q->active = read_bool_parameter(rq, "active");
     q->silenced = read_bool_parameter(rq, "silenced");
     q->inhibited = read_bool_parameter(rq, "inhibited");
@@ -238,65 +238,64 @@ static void write_alert(const struct query *q, const struct kap_event *ev, struc
 
 /* --- Listing alerts --- */
 
-/* Copies of encoded events, each after its 64-bit length. They let the alert table be unlocked while the events are
- * processed. */
-struct events {
-    struct kap_buf encoded;
-    size_t n;
-};
-
-static void copy_event(void *ctx, struct kap_str encoded)
+/* Returns the latest event of an alert, which the caller releases, or NULL if the alert is no longer open. */
+static struct kap_event *read_open_alert(const struct kap_api *api, struct kap_row_name name)
 {
-    struct events *e = ctx;
-    const uint64_t n = encoded.n;
-    kap_buf_addn(&e->encoded, &n, sizeof n);
-    kap_buf_add(&e->encoded, encoded);
-    e->n++;
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
+    struct kap_event *ev;
+    if (!kap_topics_get_encoded_event(api->topics, name.topic, name.id, &encoded) ||
+        kap_event_decode(kap_buf_str(&encoded), &ev, NULL) != KAP_OK)
+        return NULL;
+    if (ev->level != KAP_LEVEL_OK)
+        return ev;
+    kap_event_unref(ev);
+    return NULL;
 }
 
 void kap_each_alert(const struct kap_api *api, void (*fn)(void *ctx, const struct kap_event *ev), void *ctx)
 {
-    struct events e = { 0 };
-    kap_topics_each_event(api->topics, KAP_LEVEL_INFO, copy_event, &e);
-    uint64_t n;
-    for (size_t at = 0; at < e.encoded.n; at += n) {
-        struct kap_event *ev;
-        memcpy(&n, e.encoded.p + at, sizeof n);
-        at += sizeof n;
-        if (kap_event_decode(kap_strn(e.encoded.p + at, n), &ev, NULL) != KAP_OK)
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    KAP_AUTO_FREE struct kap_row_name *names = NULL;
+    const size_t n = kap_topics_list_open_names(api->topics, arena, &names);
+    for (size_t i = 0; i < n; i++) {
+        struct kap_event *ev = read_open_alert(api, names[i]);
+        if (!ev)
             continue;
         fn(ctx, ev);
         kap_event_unref(ev);
     }
-    kap_buf_done(&e.encoded);
 }
 
+/* A response in progress. It lists the alerts that were open at its start, and still are when their turn comes. */
 struct listing {
-    const struct query *q;
-    struct kap_json *j;
+    struct query q;
+    struct kap_json j;
+    /* The `n` alerts, of which the first `nvisited` are done. Their strings are in the request's arena. */
+    struct kap_row_name *names;
+    size_t n, nvisited;
     /* The topic of the group that is being written. */
     struct kap_str group;
     /* Whether the alerts are grouped by topic, and whether a group has been opened. */
     bool is_grouped, has_open_group;
 };
 
-/* Ends the current group, if there is one, and begins that of the event's topic. */
-static void open_group(struct listing *l, const struct kap_event *ev)
+/* Ends the current group, if there is one, and begins that of the topic. */
+static void open_group(struct listing *l, struct kap_str topic)
 {
     if (l->has_open_group) {
-        kap_json_array_end(l->j);
-        kap_json_object_end(l->j);
+        kap_json_array_end(&l->j);
+        kap_json_object_end(&l->j);
     }
     l->has_open_group = true;
-    l->group = kap_arena_str(l->q->arena, ev->topic);
-    kap_json_object(l->j);
-    kap_json_member_object(l->j, "labels");
-    write_label(l->j, KAP_STR("topic"), ev->topic);
-    kap_json_object_end(l->j);
-    kap_json_member_object(l->j, "receiver");
-    write_label(l->j, KAP_STR("name"), ev->topic);
-    kap_json_object_end(l->j);
-    kap_json_member_array(l->j, "alerts");
+    l->group = topic;
+    kap_json_object(&l->j);
+    kap_json_member_object(&l->j, "labels");
+    write_label(&l->j, KAP_STR("topic"), topic);
+    kap_json_object_end(&l->j);
+    kap_json_member_object(&l->j, "receiver");
+    write_label(&l->j, KAP_STR("name"), topic);
+    kap_json_object_end(&l->j);
+    kap_json_member_array(&l->j, "alerts");
 }
 
 /* Returns true if the request includes the state of the alert. One that is both silenced and inhibited needs both
@@ -307,33 +306,58 @@ static bool has_wanted_state(const struct query *q, const struct kap_event *ev)
     return is_silenced || is_inhibited ? (q->silenced || !is_silenced) && (q->inhibited || !is_inhibited) : q->active;
 }
 
-static void list_alert(void *ctx, const struct kap_event *ev)
+static void list_alert(struct listing *l, struct kap_row_name name)
 {
-    struct listing *l = ctx;
-    if (!matches_filter(l->q, ev) || !has_wanted_state(l->q, ev))
+    struct kap_event *ev = read_open_alert(l->q.api, name);
+    if (!ev)
         return;
-    if (l->is_grouped && (!l->has_open_group || !kap_str_eq(l->group, ev->topic)))
-        open_group(l, ev);
-    write_alert(l->q, ev, l->j);
+    if (matches_filter(&l->q, ev) && has_wanted_state(&l->q, ev)) {
+        if (l->is_grouped && (!l->has_open_group || !kap_str_eq(l->group, name.topic)))
+            open_group(l, name.topic);
+        write_alert(&l->q, ev, &l->j);
+    }
+    kap_event_unref(ev);
+}
+
+/* Appends the next alert, or the end of the list. */
+static bool append_next_alert(void *listing, struct kap_buf *out)
+{
+    struct listing *l = listing;
+    if (l->nvisited == 0) {
+        kap_json_init(&l->j, out, true);
+        kap_json_array(&l->j);
+    }
+    l->j.out = out;
+    if (l->nvisited < l->n) {
+        list_alert(l, l->names[l->nvisited++]);
+        return true;
+    }
+    if (l->has_open_group) {
+        kap_json_array_end(&l->j);
+        kap_json_object_end(&l->j);
+    }
+    kap_json_array_end(&l->j);
+    return false;
+}
+
+static void free_listing(void *listing)
+{
+    struct listing *l = listing;
+    kap_filter_done(&l->q.filter);
+    kap_free(l->names);
+    kap_free(l);
 }
 
 static void list_alerts(const struct kap_api *api, struct kap_request *rq, bool grouped)
 {
     struct query q;
-    struct kap_json j;
     if (!read_query(api, rq, &q))
         return;
-    struct listing l = { .q = &q, .j = &j, .is_grouped = grouped };
-    kap_reply_json(rq, &j);
-    kap_json_array(&j);
-    kap_each_alert(api, list_alert, &l);
-    if (grouped && l.has_open_group) {
-        kap_json_array_end(&j);
-        kap_json_object_end(&j);
-    }
-    kap_json_array_end(&j);
-    kap_filter_done(&q.filter);
-    kap_reply_body(rq, 200, NULL);
+    struct listing *l = KAP_NEW(struct listing);
+    l->q = q;
+    l->is_grouped = grouped;
+    l->n = kap_topics_list_open_names(api->topics, kap_request_arena(rq), &l->names);
+    kap_reply_long_json(rq, &(struct kap_response_producer){ l, append_next_alert, free_listing });
 }
 
 static void show_alerts(void *ctx, struct kap_request *rq)

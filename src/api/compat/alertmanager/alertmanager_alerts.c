@@ -17,6 +17,7 @@
 #include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
 #include "api/compat/routes.h"
+#include "api/v1/senders.h"
 #include "cluster/alerts/alerts.h"
 #include "cluster/input/writes.h"
 #include "cluster/alerts/alerts_api.h"
@@ -24,33 +25,17 @@
 
 #include <jansson.h>
 
-/* --- Labels and annotations --- */
+/* The memory is measured again after this many alerts of a request. */
+enum { ALERTS_PER_MEASUREMENT = 256 };
 
-/* The limits of one alert. The bytes include the names. */
-enum { MAX_PAIRS = 1000, MAX_LABEL_BYTES = 128 << 10, MAX_ANNOTATION_BYTES = 1 << 20, MAX_URL_BYTES = 256 << 10 };
-
-/* Fails if the alert's member `key`, its labels or its annotations, is beyond the limits. */
-static enum kap_status check_pairs(const json_t *alert, const char *key, size_t max_bytes, struct kap_error *err)
-{
-    json_t *pairs = json_object_get(alert, key);
-    size_t bytes = 0;
-    if (json_object_size(pairs) > MAX_PAIRS)
-        return kap_fail(err, KAP_ELIMIT, "it has %zu %s: at most %d", json_object_size(pairs), key, MAX_PAIRS);
-    for (void *it = json_object_iter(pairs); it; it = json_object_iter_next(pairs, it))
-        bytes += strlen(json_object_iter_key(it)) + json_string_length(json_object_iter_value(it));
-    return bytes <= max_bytes ? KAP_OK
-                              : kap_fail(err, KAP_ELIMIT, "its %s have %zu bytes: at most %zu", key, bytes, max_bytes);
-}
-
-static enum kap_status check_limits(const json_t *alert, struct kap_error *err)
-{
-    KAP_TRY(check_pairs(alert, "labels", MAX_LABEL_BYTES, err));
-    KAP_TRY(check_pairs(alert, "annotations", MAX_ANNOTATION_BYTES, err));
-    const size_t bytes = kap_json_get_str(alert, "generatorURL").n;
-    return bytes <= MAX_URL_BYTES
-               ? KAP_OK
-               : kap_fail(err, KAP_ELIMIT, "its generatorURL has %zu bytes: at most %d", bytes, MAX_URL_BYTES);
-}
+/* The state of the limits while the alerts of a request are submitted. */
+struct admission {
+    /* NULL for the server's own alerts, which are never cut or refused. */
+    struct kap_request *rq;
+    enum kap_memory_pressure pressure;
+    /* The number of alerts that were refused for lack of memory. */
+    size_t nrefused;
+};
 
 /* --- One alert --- */
 
@@ -138,8 +123,8 @@ static void assign_topic(const struct kap_api *api, struct kap_event *ev, json_t
 
 /* Validates the JSON of one alert, and fills in `ret` and its event. An alert whose end has passed gets the level
  * OK. */
-static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int64_t now_ns, struct posted *ret,
-                                  struct kap_error *err)
+static enum kap_status read_alert(const struct kap_api *api, const struct admission *limits, json_t *alert,
+                                  int64_t now_ns, struct posted *ret, struct kap_error *err)
 {
     json_t *labels = json_object_get(alert, "labels"), *v;
     struct kap_event *ev = ret->event;
@@ -157,9 +142,10 @@ static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int6
         return kap_fail(err, KAP_EINVAL, "at least one label pair required");
     const struct kap_config_alert *settings = kap_config_section(api->config, "alert");
     KAP_TRY(read_times(alert, now_ns, settings->resolve_timeout_ns, ret, err));
+    if (limits->rq)
+        kap_api_cut_posted(limits->rq, alert, limits->pressure);
+    labels = json_object_get(alert, "labels");
     const struct kap_str alertname = kap_json_get_str(labels, "alertname");
-    if (check_limits(alert, err) != KAP_OK)
-        return kap_wrap(err, "the alert \"%.*s\" is too large", KAP_STR_ARG(kap_utf8_cut(alertname, 100)));
     ev->task = ev->name = kap_arena_str(ev->arena, alertname);
     ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
     ev->category = KAP_STR("");
@@ -191,10 +177,15 @@ static bool repeats_ended_alert(const struct kap_api *api, const struct posted *
 }
 
 /* Parses one alert and sends it to the leader, without waiting. */
-static enum kap_status submit_alert(const struct kap_api *api, json_t *json, int64_t now_ns, struct kap_error *err)
+static enum kap_status submit_alert(const struct kap_api *api, struct admission *limits, json_t *json, int64_t now_ns,
+                                    struct kap_error *err)
 {
     struct posted alert = { .event = kap_event_new() };
-    const enum kap_status st = read_alert(api, json, now_ns, &alert, err);
+    enum kap_status st = read_alert(api, limits, json, now_ns, &alert, err);
+    if (st == KAP_OK && limits->rq) {
+        st = kap_api_admit_posted(api, limits->rq, alert.event, json_object_get(json, "labels"), limits->pressure, err);
+        limits->nrefused += st != KAP_OK;
+    }
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     if (st == KAP_OK && !repeats_ended_alert(api, &alert, now_ns)) {
         kap_command_post(alert.event, alert.starts_ns, alert.ends_ns, &command);
@@ -254,16 +245,25 @@ static bool check_required_members(struct kap_request *rq, const json_t *alerts)
     return true;
 }
 
-/* Submits all valid alerts, which arrived `delay_ns` ago, and appends the errors of the others to `errors`. */
-static void submit_alerts(const struct kap_api *api, json_t *alerts, int64_t delay_ns, struct kap_buf *errors)
+/* Submits all valid alerts, which arrived `delay_ns` ago, and appends the errors of the others to `errors`. Of
+ * the refusals for lack of memory, only the first is appended. */
+static void submit_alerts(const struct kap_api *api, struct admission *limits, json_t *alerts, int64_t delay_ns,
+                          struct kap_buf *errors)
 {
     const int64_t now_ns = kap_clock_wall(api->clock) - delay_ns;
     struct kap_error err;
+    bool has_leader = true;
     for (size_t i = 0; i < json_array_size(alerts); i++) {
+        if (limits->rq && i % ALERTS_PER_MEASUREMENT == 0) {
+            /* Alerts take their memory only when the leader has applied them. */
+            has_leader = has_leader && (i == 0 || kap_alerts_await_commands(api->alerts));
+            limits->pressure = kap_budget_measure_process(api->engine);
+        }
+        const size_t nrefused = limits->nrefused;
         json_t *alert = json_array_get(alerts, i);
         const enum kap_status status = is_forwarded(alert) ? submit_forwarded_event(api, alert, now_ns, &err)
-                                                           : submit_alert(api, alert, now_ns, &err);
-        if (status != KAP_OK)
+                                                           : submit_alert(api, limits, alert, now_ns, &err);
+        if (status != KAP_OK && (nrefused == 0 || nrefused == limits->nrefused))
             kap_buf_addf(errors, "%s%s", errors->n ? "; " : "", err.msg);
     }
 }
@@ -271,18 +271,19 @@ static void submit_alerts(const struct kap_api *api, json_t *alerts, int64_t del
 void kap_api_post_alerts(const struct kap_api *api, json_t *alerts)
 {
     KAP_AUTO_BUF struct kap_buf errors = { 0 };
-    submit_alerts(api, alerts, 0, &errors);
+    submit_alerts(api, &(struct admission){ 0 }, alerts, 0, &errors);
 }
 
 /* Submits the alerts, waits for the leader's confirmation, and responds. */
 static void submit_and_respond(const struct kap_api *api, struct kap_request *rq, json_t *alerts)
 {
     KAP_AUTO_BUF struct kap_buf errors = { 0 };
-    submit_alerts(api, alerts, kap_request_get_delay_ns(rq), &errors);
+    struct admission limits = { .rq = rq };
+    submit_alerts(api, &limits, alerts, kap_request_get_delay_ns(rq), &errors);
     if (!kap_alerts_await_commands(api->alerts))
         kap_alertmanager_refuse_invalid(rq, 503, 503, "the leader of the cluster has not confirmed the alerts yet");
     else if (errors.n)
-        kap_alertmanager_refuse(rq, 400, errors.p); /* The valid alerts were accepted nevertheless. */
+        kap_alertmanager_refuse(rq, limits.nrefused ? 429 : 400, errors.p); /* The other alerts were accepted. */
     else
         kap_reply(rq, 200);
 }
