@@ -171,9 +171,17 @@ class Workers(Site):
         self.assertIn(text, json.dumps(problem))
 
     def test_a_subscription_that_keeps_waiting_is_an_overload(self):
+        self.check_subscription()
+
+    def test_a_subscription_that_keeps_waiting_is_an_overload_in_a_cluster(self):
+        self.scene = self.enterContext(Scene(BUILD, 2))
+        self.server = self.scene.first
+        self.check_subscription()
+
+    def check_subscription(self):
         def subscribe():
             for host in range(100):
-                statuses.add(self.server.request('POST', '/write?db=machine', overload.make_body(host),
+                statuses.add(self.server.request('POST', '/write?db=machine', overload.make_body(host, time.time_ns()),
                                                  {'Content-Encoding': 'gzip', 'User-Agent': 'InfluxDBClient'}, 60)[0])
         overload, statuses = Overload(self.scene), set()
         self.scene.define('reads', "stream|from().measurement('backlog')|httpOut('all')")
