@@ -72,6 +72,7 @@ sources += files(
     'time/cron.c',
     'time/duration.c',
     'time/gotime.c',
+    'time/pauses.c',
     'time/prom_duration.c',
     'time/steady_clock.c',
     'time/printed_time.c',

@@ -114,13 +114,13 @@ KIND(CELL_SILENT, "CellSilent", "cell", CLUSTER, ERROR, 0, 0, POLLED,
      "Start the cell, or check that it reaches the top. If you have removed it, end its alerts, or retire their hosts.")
 KIND(DEADMAN_SUSPENDED, "DeadmanSuspended", "task", CLUSTER, WARNING, 0, 120, 0,
      "The task {subject} [does/did] not report silent hosts",
-     "Its `deadman` has left out silent groups, because writes were refused or a Kafka input was behind in the "
-     "latest interval.",
-     "Solve the problem `WritesRefused` or `InputBehind`. The `deadman` then continues by itself.")
+     "Its `deadman` has left out silent groups, because the server was paused, writes were refused or a Kafka input "
+     "was behind in the latest interval.",
+     "Solve the problem `WritesRefused` or `InputBehind`, if one is open. The `deadman` then continues by itself.")
 KIND(SILENT_HOSTS_HIDDEN, "SilentHostsHidden", "task", CLUSTER, CRITICAL, 0, 90, 0,
      "The task {subject} [keeps/kept] leaving out silent hosts",
-     "Its `deadman` was suspended in three or more intervals in a row, by overloads or delays of Kafka that were each "
-     "too short for an alert of their own. A host may be dead.",
+     "Its `deadman` was suspended in three or more intervals in a row, by pauses, overloads or delays of Kafka that "
+     "were each too short for an alert of their own. A host may be dead.",
      "Check the hosts. Find the costly task with `kapacitor task top`, or add processors.")
 
 /* Crash recovery and state transfer. */

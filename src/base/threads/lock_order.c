@@ -57,6 +57,8 @@ static const char *const order[] = {
     "alerts",
     "definitions",
     "membership/definitions",
+    "input/direct",
+    "pauses",
     "input/order:known",
     "input/order",
     "engine/outputs",

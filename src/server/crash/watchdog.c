@@ -9,6 +9,7 @@
 #include "base/threads/activity.h"
 #include "base/threads/thread.h"
 #include "base/time/duration.h"
+#include "base/time/pauses.h"
 #include "server/crash/signals.h"
 #include "server/systemd_notify.h"
 
@@ -75,6 +76,7 @@ static void *run_watchdog(void *arg)
     struct kap_watchdog *w = arg;
     const int64_t interval_ns = read_report_interval();
     int64_t to_check_ns = KAP_S, to_report_ns = interval_ns == INT64_MAX ? INT64_MAX : KAP_MIN(interval_ns, KAP_S);
+    kap_pauses_note_running();
     kap_lock(&w->lock);
     while (!w->should_stop) {
         const int64_t wait_ns = KAP_MIN(to_check_ns, to_report_ns);
@@ -84,6 +86,7 @@ static void *run_watchdog(void *arg)
         to_check_ns -= wait_ns;
         to_report_ns -= wait_ns;
         if (to_check_ns == 0) {
+            kap_pauses_note_running();
             check_threads();
             to_check_ns = KAP_S;
         }

@@ -1,11 +1,13 @@
-/* Withholds the low rates of a deadman for intervals in which the server refused writes or lagged in reading from
- * Kafka, so that they raise no false alerts. deadman_suspension.h explains this. The decision is made at the first rate
- * of each interval, for all groups. */
+/* Withholds the low rates of a deadman for intervals in which the server was paused, refused writes or lagged in
+ * reading from Kafka, so that they raise no false alerts. deadman_suspension.h explains this. The decision is made at
+ * the first rate of each interval, for all groups. */
 #include "stream/nodes/deadman/deadman_suspension.h"
 
 #include "base/daemon/problems.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
+#include "base/time/pauses.h"
+#include "stream/runtime/instance.h"
 
 /* WritesRefused and InputBehind cause an alert once they have lasted for a minute. A cause that is found at each step
  * of this longer time has done so. */
@@ -15,7 +17,38 @@
  * intervals, so only a third suspended interval shows that the cause keeps returning. */
 enum { MAX_UNREPORTED_INTERVALS = 2 };
 
-/* Returns the time of the latest refused write or input lag in the interval before `time_ns`, or 0 if there was
+/* A pause suspends an interval if it takes more than one of this many parts of it. Otherwise a pause of seconds would
+ * delay the alert of an hourly deadman by an hour. */
+enum { PAUSE_PARTS = 10 };
+/* A tick may be this late on a busy machine without a pause. */
+#define MIN_PAUSE_NS (500 * KAP_MS)
+
+/* How the problems and the statistics of dropped points name each cause. */
+static const struct cause {
+    const char *for_problem, *for_point;
+} refusal = { "writes to its database were refused", "the server has refused writes in this interval" },
+  lag = { "its input from Kafka was behind", "the input from Kafka was behind in this interval" },
+  server_pause = { "the server was paused", "the server was paused in this interval" };
+
+void kap_deadman_suspension_note_count(struct kap_deadman_suspension *x, const struct kap_node *n, int64_t time_ns)
+{
+    if (time_ns == x->tick_ns || !n->instance->engine_task || n->instance->recovery != KAP_RECOVERY_NONE)
+        return;
+    const int64_t limit_ns = KAP_MAX(x->interval_ns / PAUSE_PARTS, MIN_PAUSE_NS);
+    const int64_t now_ns = kap_node_now(n), paused_ns = kap_pauses_read().total_ns;
+    /* While one member of a cluster is paused the others listen, and all replicas must decide alike. */
+    const bool was_paused = x->tick_ns && !kap_node_has_replicas(n) && paused_ns - x->paused_ns > limit_ns;
+    /* A late tick leaves only a remainder of the next interval for counting, so it suspends that one too. */
+    const bool is_late = now_ns - time_ns > limit_ns;
+    x->tick_ns = time_ns;
+    x->paused_ns = paused_ns;
+    if (!was_paused && !is_late)
+        return;
+    x->resumed_ns = is_late ? now_ns : time_ns;
+    x->refused_ns = KAP_MAX(x->refused_ns, x->resumed_ns);
+}
+
+/* Returns the time of the latest pause, refused write or input lag in the interval before `time_ns`, or 0 if there was
  * none. */
 static int64_t find_refusal(const struct kap_deadman_suspension *x, const struct kap_node *n, int64_t time_ns)
 {
@@ -37,10 +70,10 @@ static bool has_alerting_cause(const struct kap_node *n, int64_t time_ns)
 
 /* Raises the problems for an interval whose first low rate is withheld. Refusals that are brief but keep returning
  * would hide a dead host for ever, and never cause a critical alert of their own. */
-static void report_suspension(struct kap_deadman_suspension *x, const struct kap_node *n, int64_t time_ns, bool is_lag)
+static void report_suspension(struct kap_deadman_suspension *x, const struct kap_node *n, int64_t time_ns,
+                              const char *cause)
 {
     const struct kap_str task = kap_node_task(n);
-    const char *cause = is_lag ? "its input from Kafka was behind" : "writes to its database were refused";
     kap_problem_raise(KAP_PROBLEM_DEADMAN_SUSPENDED, task,
                       "the deadman of task %.*s does not report its silent groups, as %s", KAP_STR_ARG(task), cause);
     x->unreported_intervals = has_alerting_cause(n, time_ns) ? 0 : x->unreported_intervals + 1;
@@ -74,13 +107,13 @@ bool kap_deadman_suspension_withholds_rate(struct kap_deadman_suspension *x, str
     }
     if (!is_low || !x->refused_ns)
         return false;
-    const bool is_lag = x->refused_ns == kap_node_find_input_lag(n, time_ns);
+    const struct cause *cause = x->refused_ns == kap_node_find_input_lag(n, time_ns) ? &lag
+                                : x->refused_ns == x->resumed_ns                     ? &server_pause
+                                                                                     : &refusal;
     if (!x->has_withheld)
-        report_suspension(x, n, time_ns, is_lag);
+        report_suspension(x, n, time_ns, cause->for_problem);
     x->has_withheld = x->has_problem = true;
-    kap_node_note_dropped(n, 1,
-                          is_lag ? "the input from Kafka was behind in this interval"
-                                 : "the server has refused writes in this interval");
+    kap_node_note_dropped(n, 1, cause->for_point);
     return true;
 }
 

@@ -1,9 +1,9 @@
 /* Suspends a deadman while its input is missing through a fault on the server's side.
  *
  * A deadman is a chain of stats, derivative and alert nodes, which raises an alert when the rate of points in an
- * interval is low. If the server has refused writes, or lags in reading from Kafka, a low rate does not show that the
- * sender is silent. The sender of a refused write is not known, so the derivative node withholds the low rates of all
- * groups for that interval. Rates above the threshold still pass, so alerts still end.
+ * interval is low. If the server was paused, has refused writes, or lags in reading from Kafka, a low rate does not
+ * show that the sender is silent. The sender of a refused write is not known, so the derivative node withholds the low
+ * rates of all groups for that interval. Rates above the threshold still pass, so alerts still end.
  *
  * Ownership: the struct is embedded in the state of the derivative node. Threads: the worker of the task instance. */
 #ifndef KAP_STREAM_NODES_DEADMAN_SUSPENSION_H
@@ -14,8 +14,12 @@
 struct kap_deadman_suspension {
     /* The interval of the deadman, or 0 if the node is not part of one. */
     int64_t interval_ns;
-    /* The latest known time at which writes were refused or the input lagged, or 0 if there is none. */
+    /* The latest known time at which the input was missing for such a cause, or 0 if there is none. */
     int64_t refused_ns;
+    /* The end of the latest pause of the server that has suspended the deadman, or 0. */
+    int64_t resumed_ns;
+    /* The time of the latest counts from the stats node, or 0, and the total length of the server's pauses then. */
+    int64_t tick_ns, paused_ns;
     /* The end of the latest interval. */
     int64_t interval_end_ns;
     /* In how many intervals in a row rates were withheld without a critical alert about the cause. */
@@ -26,6 +30,9 @@ struct kap_deadman_suspension {
     bool has_problem;
 };
 
+/* Notes the pauses of the server in the interval that ends at `time_ns`, and since. Call it for each count of the stats
+ * node, even if it yields no rate. */
+void kap_deadman_suspension_note_count(struct kap_deadman_suspension *x, const struct kap_node *n, int64_t time_ns);
 /* Returns true if a rate must not be emitted. Call it for each rate of the interval that ends at `time_ns`; `is_low`
  * says that the rate is not above the threshold. It raises and ends the server's problem as needed. */
 bool kap_deadman_suspension_withholds_rate(struct kap_deadman_suspension *x, struct kap_node *n, int64_t time_ns,

@@ -151,6 +151,8 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
 {
     struct state *s = state;
     double v;
+    if (s->suspension.interval_ns)
+        kap_deadman_suspension_note_count(&s->suspension, n, p->time_ns);
     if (!compute_point_rate(n, s, gs, p, &v))
         return;
     if (s->suspension.interval_ns &&
