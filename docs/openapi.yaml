@@ -217,7 +217,7 @@ paths:
           text/plain:
             schema: {type: string}
       responses:
-        '204': {description: All points were accepted.}
+        '204': {description: 'All points were accepted. A replication of InfluxDB 2 also gets this status if invalid lines were left out.'}
         '400': {description: 'The request is invalid, or some of its points are. The valid points were accepted.'}
         '413': {$ref: '#/components/responses/WriteTooLarge'}
         '500': {$ref: '#/components/responses/WriteFailed'}

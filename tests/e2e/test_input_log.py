@@ -90,6 +90,7 @@ class InputLog(unittest.TestCase):
         self.define(COUNT)
         self.write(['m v=1 1', 'm v=1 1'])
         self.crash()
+        self.write(['m v=1 1', 'm v=1 1'])  # The last write may have had no response, so its repetition is a copy.
         self.write(['m v=1 1'])
         self.expect_count(3)
         self.server.stop()

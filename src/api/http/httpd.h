@@ -342,9 +342,11 @@ void kap_request_resume(struct kap_request *rq);
 /* Makes the connection's thread call fn(ctx) several times a second until the request ends, even while another thread
  * works on the request. Call it on the connection's thread. */
 void kap_request_watch(struct kap_request *rq, void (*fn)(void *ctx), void *ctx);
-/* Sets the function that the connection's thread calls when the request ends. `has_response` is false if the response
- * could not be sent, or if the client had already closed the connection. Otherwise it is on its way to the client. */
-void kap_request_on_end(struct kap_request *rq, void (*fn)(void *ctx, bool has_response), void *ctx);
+/* Sets the function that the connection's thread calls when the request ends. */
+void kap_request_on_end(struct kap_request *rq, void (*fn)(void *ctx), void *ctx);
+/* Only for that function. Returns true if the response could not be sent, or if the client had already closed the
+ * connection. Otherwise the response is on its way to the client. This takes a system call. */
+bool kap_request_has_missed_response(const struct kap_request *rq);
 /* Returns the time since the request began to arrive, by the monotonic clock. */
 int64_t kap_request_age_ns(const struct kap_request *rq);
 /* Returns how long ago the complete request reached this machine, or 0 if that was less than a second ago. Unlike the

@@ -53,7 +53,7 @@ void kap_request_watch(struct kap_request *rq, void (*fn)(void *ctx), void *ctx)
     kap_http_watch_begin(rq->thread, &rq->watch);
 }
 
-void kap_request_on_end(struct kap_request *rq, void (*fn)(void *ctx, bool has_response), void *ctx)
+void kap_request_on_end(struct kap_request *rq, void (*fn)(void *ctx), void *ctx)
 {
     rq->on_end = fn;
     rq->end_ctx = ctx;
@@ -91,12 +91,16 @@ bool kap_request_client_left(const struct kap_request *rq)
     return rq->connection && kap_connection_is_hung_up(rq->connection) && !rq->is_responding;
 }
 
+bool kap_request_has_missed_response(const struct kap_request *rq)
+{
+    return rq->is_aborted || (rq->connection && kap_connection_has_missed_response(rq->connection));
+}
+
 void kap_request_free(struct kap_request *rq)
 {
     kap_http_watch_end(&rq->watch);
     if (rq->on_end)
-        rq->on_end(rq->end_ctx,
-                   !rq->is_aborted && !(rq->connection && kap_connection_has_missed_response(rq->connection)));
+        rq->on_end(rq->end_ctx);
     if (rq->has_stream && rq->stream.done)
         rq->stream.done(rq->stream.ctx);
     kap_buf_done(&rq->joined);

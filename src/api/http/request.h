@@ -93,7 +93,7 @@ struct kap_request {
     /* The periodic callback from kap_request_watch(). */
     struct kap_http_watch watch;
     /* The callback from kap_request_on_end(), or NULL, and its context. */
-    void (*on_end)(void *ctx, bool has_response);
+    void (*on_end)(void *ctx);
     void *end_ctx;
     /* The response has been passed to the library, which sends it in this pass or the next. */
     _Atomic bool is_responding;

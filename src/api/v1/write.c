@@ -5,16 +5,19 @@
  * queues are full or the commit is pending, the connection is suspended, so that no thread blocks.
  *
  * A client that gets no response sends its points again. So a write that waits too long, or whose client has left, is
- * refused as a whole. */
+ * refused as a whole. If it has counted nevertheless, its repetition is a copy (cluster/input/direct_writes.h). */
 #include "api/v1/write.h"
 
+#include "api/http/connections.h"
 #include "base/encoding/json_member.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
+#include "cluster/input/direct_writes.h"
 #include "cluster/input/writes.h"
 #include "cluster/membership/cluster.h"
 #include "config/config.h"
+#include "stream/engine/direct_input.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/engine/overload.h"
 
@@ -71,6 +74,75 @@ void kap_write_report_overload(void *api, struct kap_str database, bool is_threa
     if (is_thread_behind)
         kap_engine_slow_workers(engine);
     kap_engine_report_overload(engine, database, "are refused");
+}
+
+/* --- Clients and their repetitions --- */
+
+bool kap_write_is_replication(const struct kap_request *rq)
+{
+    static const char name[] = "influxdb-oss-replication";
+    const char *agent = kap_request_header(rq, "User-Agent");
+    return agent && strncmp(agent, name, sizeof name - 1) == 0;
+}
+
+static enum kap_writer identify_writer(const struct kap_request *rq)
+{
+    return kap_request_is_subscription(rq) ? KAP_WRITER_SUBSCRIPTION
+           : kap_write_is_replication(rq)  ? KAP_WRITER_REPLICATION
+                                           : KAP_WRITER_CLIENT;
+}
+
+/* A write that a single server has passed to its engine, until the request ends. It is in the request's arena. */
+struct direct_request {
+    struct kap_direct_write write;
+    struct kap_cluster_input *cluster_input;
+    struct kap_request *rq;
+    /* The write was checked for copies. */
+    bool is_checked;
+};
+
+static bool has_direct_client_left(void *direct_request)
+{
+    return kap_request_client_left(((const struct direct_request *)direct_request)->rq);
+}
+
+/* Returns true if the request has taken so long that its client may have given up. A client that leaves earlier does
+ * not wait for responses, and so repeats nothing. */
+static bool is_slow(const struct kap_request *rq)
+{
+    return kap_request_age_ns(rq) >= KAP_CONNECTION_PATIENCE_NS;
+}
+
+/* Reports whether the client has got its response. The usual quick write is spared the system calls for that. */
+static void on_direct_request_end(void *direct_request)
+{
+    struct direct_request *d = direct_request;
+    const bool was_slow = is_slow(d->rq);
+    const bool has_missed_response = (was_slow || d->is_checked) && kap_request_has_missed_response(d->rq);
+    if (has_missed_response && (was_slow || kap_request_get_delay_ns(d->rq) > 0))
+        kap_cluster_input_expect_repetitions(d->cluster_input);
+    kap_cluster_input_end_direct(d->cluster_input, &d->write, !has_missed_response);
+}
+
+/* Passes the points to the engine of a single server, without their copies. If the engine's queues are full, it returns
+ * false, and the engine calls `wake` with `p` later, unless that is NULL. */
+static bool submit_direct(struct pending_write *p, void (*wake)(void *ctx))
+{
+    const struct kap_api *api = p->api;
+    if (!kap_engine_has_capacity(api->engine, p->input, wake, p))
+        return false;
+    const enum kap_writer writer = identify_writer(p->rq);
+    if (!api->cluster_input || writer == KAP_WRITER_SUBSCRIPTION || !kap_input_is_read(p->input)) {
+        kap_input_submit(p->input);
+        return true;
+    }
+    struct direct_request *d = KAP_ARENA_NEW(kap_request_arena(p->rq), struct direct_request);
+    *d = (struct direct_request){ { writer, has_direct_client_left, d }, api->cluster_input, p->rq };
+    if (is_slow(p->rq) && kap_request_client_left(p->rq))
+        kap_cluster_input_expect_repetitions(api->cluster_input);
+    d->is_checked = kap_cluster_input_submit_direct(api->cluster_input, &d->write, p->input);
+    kap_request_on_end(p->rq, on_direct_request_end, d);
+    return true;
 }
 
 /* --- Waiting for the engine's queues and for the cluster --- */
@@ -134,14 +206,14 @@ static void try_submit(struct pending_write *p)
 {
     const struct kap_api *api = p->api;
     if (!p->needs_replication) {
-        if (!kap_engine_submit(api->engine, p->input, on_queue_space, p))
+        if (!submit_direct(p, on_queue_space))
             return;
         p->waiting_since_ns = 0;
         acknowledge_write(p);
         kap_request_resume(p->rq);
     } else if (kap_engine_has_capacity(api->engine, p->input, on_queue_space, p)) {
         p->waiting_since_ns = 0;
-        kap_cluster_input_send_input(api->cluster_input, KAP_STEAL(p->input), p->must_be_taken, on_forwarded,
+        kap_cluster_input_send_input(api->cluster_input, KAP_STEAL(p->input), identify_writer(p->rq), on_forwarded,
                                      has_client_left, p, &p->client);
     }
 }
@@ -193,11 +265,12 @@ static void check_deadline(void *ctx)
 }
 
 /* Tells the cluster whether the client of a committed write has got its response. */
-static void on_request_end(void *ctx, bool has_response)
+static void on_request_end(void *ctx)
 {
     struct pending_write *p = ctx;
     if (p->client)
-        kap_cluster_input_end_client(p->api->cluster_input, KAP_STEAL(p->client), has_response);
+        kap_cluster_input_end_client(p->api->cluster_input, KAP_STEAL(p->client),
+                                     !kap_request_has_missed_response(p->rq));
 }
 
 /* Copies the write into the request's arena, sets its deadline, suspends the connection, and makes the first attempt to
@@ -219,9 +292,9 @@ static void suspend_write(const struct pending_write *original)
 }
 
 /* Acknowledges the write at once if it needs no replication and the engine has space for it. Otherwise suspends it. */
-static void submit_write(const struct pending_write *p)
+static void submit_write(struct pending_write *p)
 {
-    if (!p->needs_replication && kap_engine_submit(p->api->engine, p->input, NULL, NULL))
+    if (!p->needs_replication && submit_direct(p, NULL))
         acknowledge_write(p);
     else
         suspend_write(p);

@@ -40,6 +40,9 @@ static inline struct kap_str kap_write_precision(struct kap_str given)
     return unit_ns ? kap_str(kap_line_precision_name(unit_ns)) : KAP_STR("");
 }
 
+/* Returns true if the request comes from a replication of InfluxDB 2. */
+bool kap_write_is_replication(const struct kap_request *rq);
+
 /* Processes the write `w`, and responds through `responses`. The write is acknowledged once the engine has the points;
  * in a cluster, they must also be committed to the replicated log. An empty retention policy means the server's
  * default. Call it on the connection's thread; it does not block. */

@@ -96,6 +96,8 @@ struct kap_line_options {
     size_t expected_bytes;
     /* Only validate and count the lines. The points have no fields. */
     bool discard;
+    /* An integer with the suffix "i" may be as large as an unsigned one, and is then clamped in the same way. */
+    bool caps_integers;
     /* Use only the slow path. For tests. */
     bool slow_path_only;
     /* Do not use AVX2 instructions. For tests. */

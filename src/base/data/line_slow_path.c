@@ -149,10 +149,11 @@ static bool is_digit_or_point(char c)
     return (c >= '0' && c <= '9') || c == '.';
 }
 
-static enum kap_status check_int(struct kap_str digits, struct kap_error *err)
+static enum kap_status check_int(struct kap_str digits, bool caps_integers, struct kap_error *err)
 {
     int64_t v;
-    if (kap_str_to_i64(digits, &v))
+    bool capped;
+    if (kap_str_to_i64(digits, &v) || (caps_integers && kap_number_unsigned(digits, &v, &capped)))
         return KAP_OK;
     return kap_fail(err, KAP_EINVAL,
                     "unable to parse integer %.*s: strconv.ParseInt: parsing \"%.*s\": value out of range",
@@ -202,7 +203,7 @@ static bool scan_digits(struct kap_str s, size_t *i, size_t start, struct number
     return true;
 }
 
-static enum kap_status scan_number(struct kap_str s, size_t *i, struct kap_error *err)
+static enum kap_status scan_number(struct kap_str s, size_t *i, bool caps_integers, struct kap_error *err)
 {
     const size_t start = *i;
     struct number n = { 0 };
@@ -216,7 +217,7 @@ static enum kap_status scan_number(struct kap_str s, size_t *i, struct kap_error
     if (n.is_int) {
         if (text.p[text.n - 1] != 'i')
             return fail_invalid_number(err);
-        return check_int(kap_strn(text.p, text.n - 1), err);
+        return check_int(kap_strn(text.p, text.n - 1), caps_integers, err);
     }
     if (n.is_unsigned) {
         if (text.p[text.n - 1] != 'u' || text.p[0] == '-')
@@ -255,7 +256,7 @@ static enum kap_status scan_bool(struct kap_str s, size_t *i, struct kap_error *
 
 /* Validates the value after the '=' at *i. Its first character decides its type. For a string, *i stops at the opening
  * quote and the caller scans the rest. */
-static enum kap_status scan_value(struct kap_str s, size_t *i, struct kap_error *err)
+static enum kap_status scan_value(struct kap_str s, size_t *i, bool caps_integers, struct kap_error *err)
 {
     const size_t eq = *i;
     if ((s.p[eq - 1] == ' ' || s.p[eq - 1] == ',') && (eq < 2 || s.p[eq - 2] != '\\'))
@@ -265,13 +266,13 @@ static enum kap_status scan_value(struct kap_str s, size_t *i, struct kap_error 
     const char first = s.p[eq + 1];
     ++*i;
     if (is_digit_or_point(first) || first == '-' || first == 'N' || first == 'n')
-        return scan_number(s, i, err);
+        return scan_number(s, i, caps_integers, err);
     if (first != '"')
         return scan_bool(s, i, err);
     return KAP_OK;
 }
 
-static enum kap_status scan_fields(struct kap_str s, size_t *i, struct kap_error *err)
+static enum kap_status scan_fields(struct kap_str s, size_t *i, bool caps_integers, struct kap_error *err)
 {
     bool quoted = false;
     size_t equals = 0, commas = 0;
@@ -285,7 +286,7 @@ static enum kap_status scan_fields(struct kap_str s, size_t *i, struct kap_error
             quoted = !quoted;
         } else if (c == '=' && !quoted) {
             equals++;
-            KAP_TRY(scan_value(s, i, err));
+            KAP_TRY(scan_value(s, i, caps_integers, err));
             continue;
         } else if (c == ',' && !quoted) {
             commas++;
@@ -377,7 +378,8 @@ static struct kap_value convert_value(struct kap_line_parser *lp, const struct k
             return convert_unsigned(lp->out, key, kap_strn(s.p, s.n - 1));
         if (s.p[s.n - 1] == 'i') {
             v.type = KAP_INT;
-            (void)kap_str_to_i64(kap_strn(s.p, s.n - 1), &v.i);
+            if (!kap_str_to_i64(kap_strn(s.p, s.n - 1), &v.i))
+                return convert_unsigned(lp->out, key, kap_strn(s.p, s.n - 1));
         } else {
             v.type = KAP_FLOAT;
             (void)kap_number_parse(s.p, s.n, &v.f);
@@ -526,7 +528,7 @@ enum kap_status kap_line_parse_slow(struct kap_line_parser *lp, struct kap_str l
     struct kap_series *s = NULL;
     KAP_TRY(kap_line_get_series(lp, key, &s, err));
     const size_t start = i = skip_space(line, i);
-    KAP_TRY(scan_fields(line, &i, err));
+    KAP_TRY(scan_fields(line, &i, lp->opts->caps_integers, err));
     const struct kap_str fields = kap_strn(line.p + start, i - start);
     KAP_TRY(check_key_lengths(fields, key.n, err));
     int64_t time_ns = 0;

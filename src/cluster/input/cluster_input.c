@@ -401,6 +401,7 @@ enum kap_status kap_cluster_input_new(const struct kap_cluster_input_options *op
     kap_cluster_input_serve_sideload_offers(input);
     kap_mutex_init(&input->lock, "input/order");
     kap_mutex_init(&input->window_lock, "input/order:known");
+    kap_mutex_init(&input->direct.lock, "input/direct");
     kap_cond_init(&input->has_items);
     kap_cond_init(&input->write_completed);
     sem_init(&input->engine_space, 0, 0);
@@ -416,6 +417,8 @@ enum kap_status kap_cluster_input_start(struct kap_cluster_input *input, struct 
     const size_t n = kap_peers_list(input->opts.peers, peers, KAP_COUNT(peers));
     const kap_position last_position = input->opts.log ? kap_input_log_stats(input->opts.log).last_ns : 0;
     input->state_transfer = state_transfer;
+    if (n == 0)
+        cluster_input_restore_direct_window(input);
     kap_replog_set_reader(input->replog,
                           &(struct kap_replog_reader){ on_entry, on_view_change, on_write_result, on_ticked,
                                                        cluster_input_store_response, input, get_evaluated_after,
@@ -483,10 +486,12 @@ void kap_cluster_input_free(struct kap_cluster_input *input)
     cluster_input_free_by_database(input->databases);
     cluster_input_free_by_database(input->copies.by_database);
     kap_dedup_window_free(input->arrivals.table);
+    kap_dedup_window_free(input->direct.window);
     kap_free(input->series_watch.received);
     sem_destroy(&input->engine_space);
     pthread_cond_destroy(&input->write_completed);
     pthread_cond_destroy(&input->has_items);
+    kap_mutex_destroy(&input->direct.lock);
     kap_mutex_destroy(&input->window_lock);
     kap_mutex_destroy(&input->lock);
     kap_free(input);

@@ -4,7 +4,7 @@
  * Each write (writes.h) becomes an entry of the replicated log (protocol/replicated_log/input.h), which a leader orders
  * for all members. On every member a thread reads the entries, leaves out copies of points that the cluster has already
  * had (dedup_window.h), and passes the other points to the engine. The points of a server without other members bypass
- * all this.
+ * the replicated log (direct_writes.h).
  *
  * Ownership: the daemon owns the object, which borrows its options. Threads: as each function says. The control loop is
  * the event loop of the main thread. */

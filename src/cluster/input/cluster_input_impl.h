@@ -22,6 +22,7 @@
 
 #include "base/numbers/random.h"
 #include "base/threads/lock.h"
+#include "cluster/input/direct_writes.h"
 #include "cluster/input/internal/merge.h"
 #include "cluster/input/internal/series_watch.h"
 #include "cluster/input/internal/writes.h"
@@ -35,6 +36,18 @@ struct cluster_input_member {
     bool is_in_view;
     /* Up to this position the member has certainly had the same input as this one. */
     kap_position common_position;
+};
+
+/* The state by which a server without other members recognizes copies (direct_writes.h). */
+struct cluster_input_direct {
+    /* Guards the other fields, and `unchecked` and `link` of each struct kap_direct_write. */
+    kap_mutex lock;
+    /* The points of the checked writes, or NULL if none is recent. */
+    struct kap_dedup_window *window;
+    /* The monotonic times until which the window is kept, and until which all writes are checked. */
+    int64_t window_until_ns, checks_until_ns;
+    /* The writes that were not checked, and whose clients have no response yet. */
+    LIST_HEAD(kap_direct_writes, kap_direct_write) unchecked;
 };
 
 /* The cluster input of this server. The fields up to `process_id` are atomic, or constant once the server has started.
@@ -81,6 +94,7 @@ struct kap_cluster_input {
     /* A random number that identifies this process in its entries (internal/entries.h). */
     uint64_t process_id;
     struct cluster_input_series_watch series_watch;
+    struct cluster_input_direct direct;
 
     struct {
         /* Number of points that were left out as copies. */

@@ -7,18 +7,24 @@
 #include "base/daemon/problems.h"
 #include "base/memory/mem.h"
 
-void cluster_input_count_copies(struct kap_cluster_input *input, struct kap_str entry, size_t points)
+void cluster_input_count_database_copies(struct kap_cluster_input *input, struct kap_str db, size_t points)
 {
-    struct kap_write w;
-    if (points == 0 || cluster_input_is_resubmitted(entry) || !cluster_input_read_write(entry, &w) || w.is_own)
+    if (points == 0)
         return;
     input->copies.points += points;
     kap_lock(&input->lock);
-    uint64_t *count = kap_map_get(input->copies.by_database, w.db);
+    uint64_t *count = kap_map_get(input->copies.by_database, db);
     if (!count)
-        kap_map_put(input->copies.by_database, w.db, count = KAP_NEW(uint64_t));
+        kap_map_put(input->copies.by_database, db, count = KAP_NEW(uint64_t));
     *count += points;
     kap_unlock(&input->lock);
+}
+
+void cluster_input_count_copies(struct kap_cluster_input *input, struct kap_str entry, size_t points)
+{
+    struct kap_write w;
+    if (points > 0 && !cluster_input_is_resubmitted(entry) && cluster_input_read_write(entry, &w) && !w.is_own)
+        cluster_input_count_database_copies(input, w.db, points);
 }
 
 uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *input, struct kap_str database)

@@ -64,13 +64,14 @@ void cluster_input_make_dedup_write(struct kap_cluster_input *input, const struc
                                     const struct cluster_input_origin *from, struct cluster_input_dedup_write *ret)
 {
     *ret = (struct cluster_input_dedup_write){ .messages = from->messages };
-    if (b->n == 0 || from->is_subscription)
+    if (b->n == 0 || from->writer == KAP_WRITER_SUBSCRIPTION)
         return;
     const enum kap_equal_points rule =
         cluster_input_get_database(input, cluster_input_get_database_name(b)).equal_points;
     /* If the client has given up, its repetition of this write may have arrived already, so the points count only
      * once. */
-    ret->counts_once = rule == KAP_EQUAL_POINTS_ONCE || (from->has_client_left && from->has_client_left(from->ctx));
+    ret->counts_once = rule == KAP_EQUAL_POINTS_ONCE || from->writer == KAP_WRITER_REPLICATION ||
+                       (from->has_client_left && from->has_client_left(from->ctx));
     if (ret->counts_once && choose_marker(from, rule, b->assigned_ns != 0).kind == KAP_DEDUP_MARKER_WRITTEN)
         return;
     struct kap_dedup_write *t = &ret->points;

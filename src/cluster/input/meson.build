@@ -10,6 +10,7 @@ sources += files(
     'dedup_window_entries.c',
     'dedup_window_format.c',
     'dedup_writes.c',
+    'direct_writes.c',
     'entries.c',
     'hashes.c',
     'merge.c',

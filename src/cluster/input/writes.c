@@ -361,23 +361,23 @@ const char *kap_cluster_input_get_refusal(struct kap_cluster_input *input, struc
     return input->is_refusing_clients && cluster_input_is_forwarded(input, database) ? REMOVED : NULL;
 }
 
-void kap_cluster_input_send_input(struct kap_cluster_input *input, struct kap_input *in, bool is_subscription,
+void kap_cluster_input_send_input(struct kap_cluster_input *input, struct kap_input *in, enum kap_writer writer,
                                   kap_write_result_fn done, kap_has_client_left_fn has_client_left, void *done_ctx,
                                   struct cluster_input_client **ret_client)
 {
     const struct kap_line_batch *b = kap_input_points(in);
     const struct kap_str db = cluster_input_get_database_name(b);
+    const bool is_subscription = writer == KAP_WRITER_SUBSCRIPTION;
     const char *why = is_subscription ? NULL : kap_cluster_input_get_refusal(input, db);
     const struct kap_replog_write how = { .is_load_balanced = !is_subscription && cluster_input_is_forwarded(input, db),
                                           .timeout_ns = is_subscription ? 0 : COMMIT_TIMEOUT_NS };
     const bool is_early = is_subscription && is_acknowledged_early(input, b);
     struct cluster_input_dedup_write dedup;
     if (!why)
-        cluster_input_make_dedup_write(input, b,
-                                       &(struct cluster_input_origin){ .is_subscription = is_subscription,
-                                                                       .has_client_left = has_client_left,
-                                                                       .ctx = done_ctx },
-                                       &dedup);
+        cluster_input_make_dedup_write(
+            input, b,
+            &(struct cluster_input_origin){ .writer = writer, .has_client_left = has_client_left, .ctx = done_ctx },
+            &dedup);
     const struct refusal refusal = why ? (struct refusal){ KAP_ESTATE, why }
                                        : queue_points(input, b, &dedup, &how, is_early ? ignore_result : done, done_ctx,
                                                       is_subscription ? NULL : ret_client);
@@ -477,8 +477,9 @@ static size_t make_dedup_write_for_lines(struct kap_cluster_input *input, const 
     const struct kap_line_batch *b = in ? kap_input_points(in) : &no_points;
     if (!w->is_own && !w->is_scraped && !w->loop)
         kap_cluster_input_note_offered_points(input, b);
-    cluster_input_make_dedup_write(
-        input, b, &(struct cluster_input_origin){ w->is_subscribed, w->is_own || w->is_scraped, w->loop }, ret);
+    const enum kap_writer writer = w->is_subscribed ? KAP_WRITER_SUBSCRIPTION : KAP_WRITER_CLIENT;
+    cluster_input_make_dedup_write(input, b,
+                                   &(struct cluster_input_origin){ writer, w->is_own || w->is_scraped, w->loop }, ret);
     n = b->n;
     if (!w->parsed)
         kap_input_free(in);

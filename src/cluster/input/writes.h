@@ -19,6 +19,16 @@ struct cluster_input_client;
 enum { KAP_CLUSTER_POINT_BYTES = 24 << 20 };
 #define KAP_CLUSTER_POINT_TOO_LARGE "in a cluster a point may have 24 MiB at most"
 
+/* The kinds of clients, which differ in what they repeat. */
+enum kap_writer {
+    /* A client that repeats a write if it has got a refusal or no response. */
+    KAP_WRITER_CLIENT,
+    /* A subscription of InfluxDB 1, which never repeats a write. */
+    KAP_WRITER_SUBSCRIPTION,
+    /* A replication of InfluxDB 2. After any failure it also repeats confirmed writes, so its points count once. */
+    KAP_WRITER_REPLICATION,
+};
+
 /* Receives the result of a write, on any thread, and possibly before the function that sends the write has returned.
  * `why` explains a failure, and is a string constant. The status is:
  * - KAP_OK if the write is committed, and the tasks of this member have it, or if it is acknowledged early for a
@@ -49,13 +59,13 @@ void kap_cluster_input_note_offered_alerts(struct kap_cluster_input *input);
 /* Proposes the points of a client, and reports the result to `done`. Both callbacks get `done_ctx`. Takes ownership of
  * `in`, which must have at least one point, and must have been parsed with kap_write.is_ordered.
  *
- * An InfluxDB subscription (`is_subscription`) never repeats a write. So its write has no time limit, and is usually
+ * An InfluxDB subscription never repeats a write. So its write has no time limit, and is usually
  * acknowledged before the commit.
  *
  * Another client repeats even a committed write if it gives up before the response arrives. So `*ret_client` may be set
  * before `done` reports success. The caller must then call kap_cluster_input_end_client() after the response, and
  * `has_client_left` may be called until then. */
-void kap_cluster_input_send_input(struct kap_cluster_input *input, struct kap_input *in, bool is_subscription,
+void kap_cluster_input_send_input(struct kap_cluster_input *input, struct kap_input *in, enum kap_writer writer,
                                   kap_write_result_fn done, kap_has_client_left_fn has_client_left, void *done_ctx,
                                   struct cluster_input_client **ret_client);
 /* Frees the client. Unless it has got the response, a repetition of its write will not count again. */

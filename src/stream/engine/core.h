@@ -129,6 +129,8 @@ struct kap_input {
     struct kap_entry_time at;
     /* How far a source such as Kafka has been read with these points. Borrowed, and usually empty. */
     struct kap_str bookmark;
+    /* The input has two owners (kap_input_share()), so the next kap_input_free() only clears this flag. */
+    _Atomic bool is_shared;
     /* Number of workers and catch-up passes that still use the input. */
     _Atomic unsigned refs;
     /* Link in the engine's pool of unused inputs. */

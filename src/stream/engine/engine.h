@@ -233,6 +233,8 @@ struct kap_write {
     bool is_ordered;
     /* One bad line makes the whole write fail. */
     bool all_or_nothing;
+    /* The option of the same name in struct kap_line_options. */
+    bool caps_integers;
     /* Called for each line that cannot be parsed, with its number among the lines that are not comments. May be
      * NULL. */
     void (*bad_line)(void *ctx, size_t number, struct kap_str line, const char *why);

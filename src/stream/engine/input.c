@@ -11,6 +11,7 @@
 #include "base/memory/mem.h"
 #include "base/data/line_message.h"
 #include "base/data/packed.h"
+#include "stream/engine/direct_input.h"
 #include "stream/engine/messages.h"
 #include "base/data/remote_write.h"
 #include "base/threads/activity.h"
@@ -307,9 +308,15 @@ void kap_input_destroy(struct kap_input *in)
     kap_free(in);
 }
 
+struct kap_input *kap_input_share(struct kap_input *in)
+{
+    in->is_shared = true;
+    return in;
+}
+
 void kap_input_free(struct kap_input *in)
 {
-    if (!in)
+    if (!in || atomic_exchange(&in->is_shared, false))
         return;
     struct kap_engine *e = in->engine;
     kap_line_batch_clear(&in->batch);
@@ -433,6 +440,7 @@ static struct kap_input *begin_input(struct kap_engine *e, const struct kap_writ
         .now_ns = w->now_ns ? w->now_ns : in->began_ns,
         .expected_bytes = in->is_discarded ? 0 : KAP_MAX(w->body.n, w->expected_bytes),
         .discard = in->is_discarded,
+        .caps_integers = w->caps_integers,
         .bad_line = w->bad_line,
         .bad_line_ctx = w->bad_line_ctx,
     };
@@ -656,9 +664,14 @@ static bool check_capacity(const struct kap_input *in, uint64_t workers, void (*
     return !register_waiter(in, workers, wake, ctx);
 }
 
+bool kap_input_is_read(const struct kap_input *in)
+{
+    return in->batch.n > 0 && has_readers(in->db);
+}
+
 bool kap_engine_has_capacity(struct kap_engine *e, const struct kap_input *in, void (*wake)(void *ctx), void *ctx)
 {
-    return in->batch.n == 0 || !has_readers(in->db) || check_capacity(in, atomic_load(&in->db->workers), wake, ctx);
+    return !kap_input_is_read(in) || check_capacity(in, atomic_load(&in->db->workers), wake, ctx);
 }
 
 void kap_engine_set_log(struct kap_engine *e, const struct kap_engine_log *log, int64_t latest_ns)
@@ -716,7 +729,7 @@ static void send_to_workers(struct kap_input *in, uint64_t workers)
 /* Logs the input and queues it for the workers that read its database, or frees it if there are none. The workers are
  * chosen under `order_lock`, so a task that is catching up gets each entry either from its input buffer or from its
  * worker. */
-static void dispatch_input(struct kap_input *in)
+void kap_input_submit(struct kap_input *in)
 {
     struct kap_engine *e = in->engine;
     uint64_t workers = 0;
@@ -737,7 +750,7 @@ static void dispatch_input(struct kap_input *in)
 void kap_input_apply(struct kap_input *in)
 {
     count_input(in);
-    dispatch_input(in);
+    kap_input_submit(in);
 }
 
 void kap_input_apply_alone(struct kap_input *in)
@@ -750,7 +763,7 @@ bool kap_engine_submit(struct kap_engine *e, struct kap_input *in, void (*wake)(
 {
     if (!kap_engine_has_capacity(e, in, wake, ctx))
         return false;
-    dispatch_input(in);
+    kap_input_submit(in);
     return true;
 }
 
@@ -812,7 +825,7 @@ enum kap_status kap_engine_loop_back(struct kap_engine *e, const struct kap_poin
         return KAP_OK;
     }
     in->is_loopback = true;
-    dispatch_input(in);
+    kap_input_submit(in);
     return KAP_OK;
 }
 

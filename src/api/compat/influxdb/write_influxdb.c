@@ -2,11 +2,15 @@
  * This file translates their parameters and error formats, and kap_api_write() does the write. The handlers run on the
  * connection's thread and must not block. Success is status 204.
  *
+ * The replicator of InfluxDB 3 writes unsigned integers with the suffix "i", and repeats a refused line for ever. So
+ * both endpoints clamp such a value instead of refusing it (`caps_integers`).
+ *
  *    POST /api/v2/write?bucket=DB/RP&precision=ns|us|ms|s       errors: {"code":"invalid","message":".."}
  *    POST /api/v3/write_lp?db=DB&precision=auto|nanosecond|..   errors: {"error":"..","data":..} */
 #include "api/v1/write.h"
 
 #include "base/encoding/json_member.h"
+#include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "api/compat/routes.h"
 
@@ -57,7 +61,8 @@ static struct kap_str parse_precision(struct kap_str given)
 static struct kap_write read_v2_request(const struct kap_api *api, const struct kap_request *rq)
 {
     struct kap_write w = { .precision = parse_precision(kap_request_query(rq, "precision")),
-                           .body = kap_request_body(rq) };
+                           .body = kap_request_body(rq),
+                           .caps_integers = true };
     set_bucket(api, &w, kap_request_query(rq, "bucket"));
     return w;
 }
@@ -66,6 +71,25 @@ static struct kap_write read_v2_request(const struct kap_api *api, const struct 
 static void respond_partial_v2(struct kap_request *rq, void *ctx, const char *why)
 {
     refuse_v2(NULL, rq, NULL, 400, kap_arena_printf(kap_request_arena(rq), "partial write: %s dropped=0", why));
+}
+
+/* Confirms a replication's write whose bad lines were left out. After any other status than 204 the replication would
+ * repeat the write for ever, and send nothing newer. So only the log can report these lines. */
+static void respond_partial_replication(struct kap_request *rq, void *ctx, const char *why)
+{
+    kap_log_often(KAP_LOG_WARN, "http", "lines of a replication from InfluxDB 2 were left out",
+                  kap_kv_n("bucket", kap_request_query(rq, "bucket")), kap_kv_s("err", why));
+    kap_reply(rq, 204);
+}
+
+/* Refuses a replication's write, unless its lines are the cause, which no repetition would change. */
+static void refuse_replication(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w, int status,
+                               const char *why)
+{
+    if (status == 400)
+        respond_partial_replication(rq, NULL, why);
+    else
+        refuse_v2(api, rq, w, status, why);
 }
 
 /* Begins to parse the body while it is still being received. Returns NULL if the body has to be buffered whole. */
@@ -85,6 +109,10 @@ static void serve_v2(void *ctx, struct kap_request *rq)
         refuse_v2(ctx, rq, &w, 400, "bucket is required: DATABASE/RETENTION-POLICY");
     else if (w.precision.n == 0)
         refuse_v2(ctx, rq, &w, 400, "precision must be ns, us, ms or s");
+    else if (kap_write_is_replication(rq))
+        kap_api_write(ctx, rq, &w,
+                      &(struct kap_write_responses){ .on_refused = refuse_replication,
+                                                     .on_partly_accepted = respond_partial_replication });
     else
         kap_api_write(
             ctx, rq, &w,
@@ -177,7 +205,9 @@ static void serve_v3(void *ctx, struct kap_request *rq)
 {
     const struct kap_str precision = kap_request_query(rq, "precision");
     struct bad_lines *bad = KAP_ARENA_NEW(kap_request_arena(rq), struct bad_lines);
-    struct kap_write w = { .body = kap_request_body(rq), .bad_line = note_bad_line, .bad_line_ctx = bad };
+    struct kap_write w = {
+        .body = kap_request_body(rq), .bad_line = note_bad_line, .bad_line_ctx = bad, .caps_integers = true
+    };
     *bad = (struct bad_lines){ .arena = kap_request_arena(rq),
                                .accept_partial = !kap_str_is(kap_request_query(rq, "accept_partial"), "false"),
                                .last = &bad->first };

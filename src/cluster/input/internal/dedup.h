@@ -4,21 +4,21 @@
  * a copy, unless the point's dedup marker says that it counts again (../dedup_markers.h).
  *
  * dedup_writes.c chooses the markers, by the settings that databases.c owns. dedup_restore.c owns the window's file
- * on disk, and copy_stats.c owns the counts of copies. */
+ * on disk, and copy_stats.c owns the counts of copies. direct_writes.c applies all this on a single server. */
 #ifndef KAP_CLUSTER_INPUT_INTERNAL_DEDUP_H
 #define KAP_CLUSTER_INPUT_INTERNAL_DEDUP_H
 
 #include "base/containers/map.h"
 #include "cluster/input/arrivals.h"
 #include "cluster/input/internal/entries.h"
+#include "cluster/input/writes.h"
 
 /* A point that a client writes to several members is assumed to reach all of them within this time. */
 #define CLUSTER_INPUT_SPREAD_NS (2 * KAP_S)
 
 /* Where a write comes from. This determines the dedup markers of its points. */
 struct cluster_input_origin {
-    /* The write comes from an InfluxDB subscription. */
-    bool is_subscription;
+    enum kap_writer writer;
     /* The server has made or scraped the points. */
     bool is_from_server;
     /* The kapacitorLoopback node that has written the points, or NULL. */
@@ -71,7 +71,14 @@ void cluster_input_store_window_at_stop(struct kap_cluster_input *input);
 /* Rebuilds the dedup window up to that position from the stored window and the input log. Runs on the apply thread. */
 void cluster_input_restore_window(struct kap_cluster_input *input, kap_position position);
 
+/* --- direct_writes.c: the dedup window of a server without other members --- */
+/* Fills that window with the last points of the input log, and begins the checks if the previous process has crashed.
+ * Call it before any input arrives. */
+void cluster_input_restore_direct_window(struct kap_cluster_input *input);
+
 /* --- copy_stats.c: statistics and warnings about copies --- */
+/* Adds `points` to the counts of copies, in total and for the database. May be called on any thread. */
+void cluster_input_count_database_copies(struct kap_cluster_input *input, struct kap_str db, size_t points);
 /* Adds `points`, the number of points that were left out of `entry`, to the counts of copies, unless they were
  * resubmitted or made by the server. May be called on any thread. */
 void cluster_input_count_copies(struct kap_cluster_input *input, struct kap_str entry, size_t points);
