@@ -191,6 +191,28 @@ class Jumps(unittest.TestCase):
             wait_for('it is sent again', lambda n=n: (len(refused), len(sink.all())) == (n, n))
         self.assertEqual(self.member.stats('kapacitor_alerts')['gave_up'], 0)
 
+    def test_a_posted_alert_stays_open_and_no_heartbeat_is_overdue(self):
+        sink = Sink()
+        self.addCleanup(sink.close)
+        self.begin('')
+        self.member.post('/alerts/topics/t/handlers', {'id': 'p', 'kind': 'post', 'options': {'url': sink.url}})
+        self.assertEqual(self.member.request('PUT', '/kapacitor/v1/alerts/heartbeats/job', {'interval': '10m', 'topic': 't'})[0], 200)
+        self.member.request('POST', '/kapacitor/v1/alerts/ping/job')
+        began = time.time()
+
+        def post(name, ends):
+            start, end = (time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(t)) for t in (began - 60, ends))
+            alerts = [{'labels': {'alertname': name, 'topic': 't'}, 'startsAt': start, 'endsAt': end}]
+            self.assertEqual(self.member.request('POST', '/api/v2/alerts', alerts)[0], 200)
+        for n, by in enumerate(('+0', '+1h', '+1h', '+0')):
+            self.set_clock(by)
+            post('Down', began + 240 + n)
+        post('Last', began + 240)
+        post('Down', began - 1)
+        wait_for('the recovery', lambda: len(sink.all()) >= 3)
+        self.assertEqual([(d.event['id'].partition('{')[0], d.event['level']) for d in sink.all()],
+                         [('Down', 'CRITICAL'), ('Last', 'CRITICAL'), ('Down', 'OK')])
+
     def test_a_link_does_not_answer_a_problem_that_begins_days_later(self):
         phone = Sink()
         self.addCleanup(phone.close)

@@ -42,6 +42,7 @@ sources += files(
     'listing/list.c',
     'table/active_alert.c',
     'table/active_alert_codec.c',
+    'table/clock_steps.c',
     'table/commands.c',
     'table/due_events.c',
     'table/due_notifications.c',

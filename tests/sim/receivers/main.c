@@ -148,6 +148,23 @@ static struct fault choose_fault(struct kap_random *r, const struct site_options
     return f;
 }
 
+/* The error of all members' clocks, and the steps of the run at which it begins and ends. */
+struct clock_fault {
+    int64_t ahead_ns;
+    int from, until;
+};
+
+static struct clock_fault choose_clock_fault(struct kap_random *r, int nsteps)
+{
+    static const int64_t errors_ns[] = { 30 * KAP_S, 10 * KAP_MINUTE, 5 * KAP_HOUR };
+    struct clock_fault f = { errors_ns[choose_below(r, KAP_COUNT(errors_ns))] };
+    f.ahead_ns *= choose_below(r, 2) ? 1 : -1;
+    f.from = choose_below(r, nsteps);
+    const int length = 1 + choose_below(r, 500);
+    f.until = KAP_MIN(f.from + length, nsteps);
+    return f;
+}
+
 static void change_fault(struct site *s, const struct fault *f, int by)
 {
     if (f->percent)
@@ -190,8 +207,12 @@ static void play_run(struct kap_random *r, struct site_options options)
     struct fault faults[FAULTS_MAX];
     for (int i = 0; i < nfaults; i++)
         faults[i] = choose_fault(r, &options, nsteps);
+    const struct clock_fault clocks = options.has_clock_steps ? choose_clock_fault(r, nsteps)
+                                                              : (struct clock_fault){ 0 };
     struct site *s = site_new(kap_random_u64(r), &options);
     for (int step = 0; step <= nsteps; step++) {
+        if (clocks.ahead_ns && (step == clocks.from || step == clocks.until))
+            site_set_clocks(s, step == clocks.from ? clocks.ahead_ns : 0);
         for (const struct fault *f = faults; f < faults + nfaults; f++)
             if (step == f->from || step == f->until)
                 change_fault(s, f, step == f->from ? 1 : -1);
@@ -217,6 +238,11 @@ static void play_run_with_teams(struct kap_random *r)
     play_run(r, (struct site_options){ .receivers = 1 << TEAMS });
 }
 
+static void play_run_with_clock_steps(struct kap_random *r)
+{
+    play_run(r, (struct site_options){ .has_clock_steps = true });
+}
+
 TEST(random_runs)
 {
     for_seeds(100, play_random_run);
@@ -225,6 +251,11 @@ TEST(random_runs)
 TEST(random_runs_with_teams)
 {
     for_seeds(30, play_run_with_teams);
+}
+
+TEST(random_runs_with_clock_steps)
+{
+    for_seeds(30, play_run_with_clock_steps);
 }
 
 static void play_seed(uint64_t seed, struct site_options options)

@@ -127,7 +127,7 @@ static void store_response(struct member *m, size_t index, struct response r)
 
 void site_put_response(struct member *m, size_t index, json_t *definition)
 {
-    store_response(m, index, (struct response){ ++m->site->version, definition, site_get_time(m->site) });
+    store_response(m, index, (struct response){ ++m->site->version, definition, site_get_member_time(m->site) });
 }
 
 /* Copies the newer responses of another member, as the catalog does. */
@@ -243,6 +243,14 @@ void site_change_fault(struct site *s, int member, enum member_fault fault, int 
         sim_pause(s->sim, member);
     else if (!m->faults[IS_PAUSED] && sim_is_paused(s->sim, member))
         sim_resume(s->sim, member);
+}
+
+void site_set_clocks(struct site *s, int64_t ahead_ns)
+{
+    sim_trace(s->sim, "FAULT: the clocks are %lld s ahead", (long long)(ahead_ns / KAP_S));
+    s->clocks_ahead_ns = ahead_ns;
+    for (int i = 0; i < s->options.nmembers; i++)
+        sim_set_wall_offset(s->sim, i, ahead_ns);
 }
 
 static void on_datagram(void *member, int from, int kind, struct kap_str bytes)

@@ -89,6 +89,8 @@ struct site_options {
     bool has_reminders;
     /* Chats and phones get combined messages, whose pauses may be longer than the oracle waits. */
     bool combines_messages;
+    /* The clocks of all members step either way, and are corrected. Those of the sources stay right. */
+    bool has_clock_steps;
 };
 
 struct site {
@@ -102,11 +104,19 @@ struct site {
     struct kap_handler *contacts[PEOPLE];
     /* The latest version of a response. */
     uint64_t version;
+    /* By how much the members' wall clocks are ahead of the sources'. */
+    int64_t clocks_ahead_ns;
 };
 
 static inline int64_t site_get_time(const struct site *s)
 {
     return SIM_EPOCH_NS + s->sim->now_ns;
+}
+
+/* Returns what the members' wall clocks show. */
+static inline int64_t site_get_member_time(const struct site *s)
+{
+    return site_get_time(s) + s->clocks_ahead_ns;
 }
 
 /* --- site.c --- */
@@ -115,6 +125,8 @@ struct site *site_new(uint64_t seed, const struct site_options *options);
 void site_free(struct site *s);
 /* Begins one more fault of a member if `by` is 1, and ends one if it is -1. */
 void site_change_fault(struct site *s, int member, enum member_fault fault, int by);
+/* Sets the wall clocks of all members so far ahead of the right time. */
+void site_set_clocks(struct site *s, int64_t ahead_ns);
 /* Returns whether a person or a sender can reach the member. */
 bool site_is_reachable(const struct member *m);
 /* Stores a response on the member, which passes it on to the others. Takes the reference. NULL deletes it. */

@@ -88,8 +88,8 @@ static struct kap_event *make_posted_event(const struct site *s, enum alert aler
                                   descriptions[alert].key, "topic", descriptions[alert].topic);
     struct kap_event *ev = kap_event_new();
     kap_json_set_time(json, "endsAt", ends_ns);
-    ev->time_ns = site_get_time(s);
-    ev->duration_ns = ev->time_ns - s->sources[alert].began_ns;
+    ev->time_ns = site_get_member_time(s);
+    ev->duration_ns = KAP_MAX(ev->time_ns - s->sources[alert].began_ns, 0);
     ev->topic = kap_str(descriptions[alert].topic);
     ev->task = ev->name = kap_str(descriptions[alert].name);
     ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
@@ -119,7 +119,7 @@ static void post_to_all_members(struct site *s, enum alert alert)
 
 static void send_open_ended(struct member *m, enum alert alert, enum kap_level level)
 {
-    const int64_t now_ns = site_get_time(m->site);
+    const int64_t now_ns = site_get_member_time(m->site);
     const struct kap_str key = kap_str(descriptions[alert].key);
     struct kap_event *ev = kap_open_ended_event_new(&(struct kap_open_ended_alert){
         descriptions[alert].name, kap_str(descriptions[alert].topic), key, key, level, now_ns, now_ns, key });
@@ -184,7 +184,7 @@ void sources_run(struct site *s)
     if (s->sim->now_ns % PING_NS == 0 && s->sources[BACKUP].level == KAP_LEVEL_OK && last->process &&
         !last->faults[IS_PAUSED]) {
         KAP_AUTO_BUF struct kap_buf command = { 0 };
-        kap_command_ping(KAP_STR("backup"), site_get_time(s), &command);
+        kap_command_ping(KAP_STR("backup"), site_get_member_time(s), &command);
         send_command(last, &command);
     }
 }

@@ -29,6 +29,7 @@ void kap_topics_note_absence(struct kap_topics *ts, int64_t for_ns)
     if (from_ns > a->until_ns + SHORTEST_GRACE_NS)
         a->from_ns = from_ns;
     a->until_ns = INT64_MAX;
+    kap_posted_forget_closes(ts); /* Only those of the absence are repeated after it. */
     kap_unlock(&ts->lock);
 }
 

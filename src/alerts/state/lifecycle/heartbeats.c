@@ -3,6 +3,7 @@
 
 #include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
+#include "alerts/state/table/clock_steps.h"
 #include "alerts/state/table/table_internal.h"
 #include "alerts/state/topics/recipients.h"
 #include "base/memory/mem.h"
@@ -377,6 +378,21 @@ static int64_t check_heartbeat(const struct heartbeat *h, int64_t wall_ns, struc
     if (h->alert && due_ns > h->alert->open_ns && has_ping(h, arena))
         end_alert(h->ts, h->alert_id, NULL, "", effects);
     return due_ns;
+}
+
+void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_step *step, struct kap_effects *effects)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_str name;
+    void *rule;
+    for (size_t i = 0; kap_map_next(ts->table.heartbeats, &i, &name, &rule);) {
+        if (rule == &deleted_rule)
+            continue;
+        const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
+        const int64_t by_ns = h.last_ns ? kap_clock_step_get_shift(step, h.last_ns) : 0;
+        if (by_ns)
+            set_last_time(h.last_id, has_ping(&h, arena) ? PINGED : DECLARED, h.last_ns + by_ns, effects);
+    }
 }
 
 int64_t kap_heartbeats_check(struct kap_topics *ts, int64_t wall_ns)

@@ -12,6 +12,7 @@
 
 #include "alerts/silences/matcher_list.h"
 
+struct kap_clock_step;
 struct kap_effects;
 struct kap_topics;
 
@@ -72,6 +73,8 @@ bool kap_heartbeats_refute_alert(struct kap_topics *ts, const struct kap_event *
 void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_effects *effects);
 /* Records a ping for each heartbeat whose `match` accepts the posted event. */
 void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, struct kap_effects *effects);
+/* Moves the time from which each heartbeat's interval counts by a step of the clock (clock_steps.h), on the leader. */
+void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_step *step, struct kap_effects *effects);
 /* Returns whether the row has the last ping of a declared heartbeat, so that it must be kept however old it is. */
 bool kap_heartbeats_need_row(const struct kap_topics *ts, struct kap_str topic, struct kap_str id);
 /* Frees all heartbeats, and the table's map of them. */

@@ -4,11 +4,13 @@
 #include "alerts/notify/destination.h"
 #include "alerts/state/escalation/repetitions.h"
 #include "alerts/state/events/forwarded_event.h"
+#include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/evaluators.h"
 #include "alerts/state/table/table_internal.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
+#include "base/time/gotime.h"
 
 #include <assert.h>
 
@@ -16,12 +18,40 @@
 #define SENDER_LAG_NS (15 * KAP_S)
 /* Times from two clocks prove an order only if they differ by more than this. */
 #define CLOCK_MARGIN_NS (2 * KAP_S)
+/* The clocks of two members differ by at most this much (cluster_clock.h), so a later time stems from a wrong clock. */
+#define CLOCK_SKEW_MAX_NS KAP_MINUTE
+/* A sender posts a resolution within this time after the end that it states. */
+#define PROMPT_RESOLUTION_NS (5 * KAP_S)
 
 enum { REMEMBERED_CLOSES_MAX = 10000 }; /* Further closes during one absence are not repeated after it. */
 
 static bool is_clearly_before(int64_t a_ns, int64_t b_ns)
 {
     return a_ns < b_ns && (uint64_t)b_ns - (uint64_t)a_ns > CLOCK_MARGIN_NS;
+}
+
+/* Returns when the row's latest post or its end has arrived. Returns 0 if a wrong clock has put that in the future, as
+ * the row would otherwise take all statements for older ones until then. */
+static int64_t get_latest_arrival(const struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    return o->state->time_ns > kap_clock_wall(ts->opts.clock) + CLOCK_SKEW_MAX_NS ? 0 : o->state->time_ns;
+}
+
+int64_t kap_posted_read_stated_end(struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    struct kap_event *ev = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
+    int64_t ends_ns;
+    if (kap_time_parse_rfc3339(kap_labels_find_annotation(ev, "endsAt"), &ends_ns, NULL) != KAP_OK)
+        ends_ns = INT64_MAX;
+    kap_event_unref(ev);
+    return ends_ns;
+}
+
+/* Returns whether the row has ended at a time that has not come yet. The waits that began then must not last until the
+ * corrected clock has caught up. */
+static bool has_ended_by_wrong_clock(const struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    return is_clearly_before(kap_clock_wall(ts->opts.clock), o->timestamps.reached_ns[KAP_LEVEL_OK]);
 }
 
 /* Returns the row's firing with this start time, or NULL. */
@@ -62,7 +92,7 @@ static void drop_replaced_firings(struct kap_topics *ts, struct kap_active_alert
 static int64_t get_new_expiry(const struct kap_topics *ts, const struct kap_active_alert *o,
                               const struct kap_alert_source *firing, const struct kap_post *p)
 {
-    if (p->ev->level != KAP_LEVEL_OK && is_clearly_before(p->ev->time_ns, o->state->time_ns))
+    if (p->ev->level != KAP_LEVEL_OK && is_clearly_before(p->ev->time_ns, get_latest_arrival(ts, o)))
         return KAP_MAX(p->ends_ns, firing->expires_ns);
     const int64_t held_ns = KAP_MIN(firing->expires_ns, kap_absence_get_grace_end(ts, o, firing));
     if (p->ends_ns >= held_ns)
@@ -106,7 +136,7 @@ static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, con
         .rule = o->rule, .key = sender, .time_ns = p->starts_ns, .expires_ns = KAP_MAX(expires_ns, 1), .level = o->level
     };
     /* Stores the newer event, so that lists show the newest annotations. */
-    if (!first && p->ev->time_ns > o->state->time_ns && !kap_row_has_task_source(o)) {
+    if (!first && p->ev->time_ns > get_latest_arrival(ts, o) && !kap_row_has_task_source(o)) {
         p->ev->previous = o->level;
         if (p->starts_ns == 0 && __builtin_sub_overflow(p->ev->time_ns, o->open_ns, &p->ev->duration_ns))
             p->ev->duration_ns = 0;
@@ -161,15 +191,16 @@ static void raise_posted(struct kap_topics *ts, const struct kap_post *p, enum k
  * just ended. Such a post is ignored. If the sender keeps reporting it, a later post opens the alert. */
 static bool is_from_lagging_sender(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p)
 {
-    return o && p->starts_ns && p->starts_ns != o->open_ns && p->starts_ns < o->ended_ns - SENDER_LAG_NS &&
-           kap_clock_wall(ts->opts.clock) - o->timestamps.reached_ns[KAP_LEVEL_OK] < SENDER_LAG_NS;
+    return o && p->starts_ns && p->starts_ns != o->open_ns && !has_ended_by_wrong_clock(ts, o) &&
+           kap_clock_wall(ts->opts.clock) - o->timestamps.reached_ns[KAP_LEVEL_OK] < SENDER_LAG_NS &&
+           p->starts_ns < KAP_MIN(o->ended_ns - SENDER_LAG_NS, kap_posted_read_stated_end(ts, o));
 }
 
 /* Returns whether the post's firing was resolved recently, so that the post must not open it again. */
 static bool is_resolved(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p)
 {
     const struct kap_alert_source *s = o ? find_firing(o, p->starts_ns) : NULL;
-    return s && kap_alert_source_is_resolved(s, kap_clock_wall(ts->opts.clock));
+    return s && kap_alert_source_is_resolved(s, kap_clock_wall(ts->opts.clock)) && !has_ended_by_wrong_clock(ts, o);
 }
 
 /* Remembers that the post's firing is resolved. This expires, because a post that arrives after its `endsAt` looks like
@@ -190,7 +221,8 @@ static void mark_resolved(struct kap_topics *ts, const struct kap_post *p, int64
     kap_effects_add_change(ts, effects, o);
 }
 
-/* Handles a post that resolves a firing, and raises the recovery if it was the row's last open source. */
+/* Handles a post that resolves a firing, and raises the recovery if it was the row's last open source. A firing whose
+ * expiry precedes the stated end is not marked, because all of its posts that are still on their way have expired. */
 static void resolve_posted(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_post *p,
                            struct kap_effects *effects)
 {
@@ -202,7 +234,7 @@ static void resolve_posted(struct kap_topics *ts, struct kap_active_alert *o, co
             p->ev->duration_ns = 0;
         raise_posted(ts, p, o->level, effects);
     }
-    if (is_newly_resolved)
+    if (is_newly_resolved && (!own || p->ends_ns < expires_ns))
         mark_resolved(ts, p, expires_ns, effects);
 }
 
@@ -211,7 +243,7 @@ static void resolve_posted(struct kap_topics *ts, struct kap_active_alert *o, co
 static void note_repetition(struct kap_topics *ts, struct kap_active_alert *o, int64_t time_ns,
                             struct kap_effects *effects)
 {
-    if (time_ns <= o->state->time_ns)
+    if (time_ns <= get_latest_arrival(ts, o))
         return;
     struct kap_event *ev = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
     ev->time_ns = time_ns;
@@ -235,7 +267,43 @@ static void raise_level(struct kap_topics *ts, struct kap_active_alert *o, const
     raise_posted(ts, p, o->level, effects);
 }
 
-/* --- Posts that have waited at an absent member --- */
+/* --- Posts that arrive after their end --- */
+
+/* Returns the end that the sender has stated before this post. */
+static int64_t get_previous_end(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p)
+{
+    const struct kap_alert_source *own = find_firing(o, p->starts_ns);
+    if (o->level == KAP_LEVEL_OK || (own && own->level == KAP_LEVEL_OK))
+        return INT64_MAX;
+    return KAP_MIN(kap_posted_read_stated_end(ts, o), own ? own->expires_ns : INT64_MAX);
+}
+
+/* Returns whether a post whose end has passed by the receiver's clock still repeats the alert. A sender resolves an
+ * alert by bringing its end forward, so a later end shows that one of the clocks is wrong. The exception is a prompt
+ * resolution of an alert that has outlived its end, as after a downtime of the server. */
+static bool postpones_end(const struct kap_topics *ts, const struct kap_post *p, int64_t previous_ns)
+{
+    const bool is_prompt = (uint64_t)p->ev->time_ns - (uint64_t)p->ends_ns <= PROMPT_RESOLUTION_NS;
+    return p->ends_ns >= previous_ns && !(is_prompt && previous_ns <= kap_clock_wall(ts->opts.clock));
+}
+
+/* Gives the sender time for its next post, and stores the new end, with which that post is compared. If the row has no
+ * firing with the post's start time, all of its firings are extended. */
+static void extend_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_post *p,
+                          struct kap_effects *effects)
+{
+    const struct kap_alert_source *own = find_firing(o, p->starts_ns);
+    const int64_t expires_ns = KAP_MAX(p->ends_ns, kap_clock_wall(ts->opts.clock) + KAP_REPOST_GRACE_NS);
+    for (struct kap_alert_source *s = o->sources; s < o->sources + o->nsources; s++)
+        if (s->expires_ns && s->level != KAP_LEVEL_OK && (!own || s == own))
+            s->expires_ns = KAP_MAX(s->expires_ns, expires_ns);
+    struct kap_event *ev = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
+    if (kap_event_is_posted(ev) &&
+        kap_posted_event_set_annotation(ev, KAP_STR("endsAt"), kap_labels_find_annotation(p->ev, "endsAt")))
+        (void)kap_state_set(ts, o->topic, ev, o->state->sent_level, kap_clock_mono(ts->opts.clock));
+    kap_event_unref(ev);
+    kap_effects_add_change(ts, effects, o);
+}
 
 /* Returns whether a post whose end has passed may have been sent as a firing one, before or during an absence. It then
  * only shows that the alert has lasted until that end. While the absence lasts, this is assumed of an end that no
@@ -264,17 +332,56 @@ static void await_repetition(struct kap_topics *ts, struct kap_active_alert *o, 
     kap_row_set_timer(ts, o, own->expires_ns);
 }
 
+/* Handles a post whose end has passed. A resolution without a start time names no episode, so it must not end one that
+ * was posted after its arrival. */
+static void apply_ended_post(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_post *p,
+                             struct kap_effects *effects)
+{
+    const int64_t previous_ns = get_previous_end(ts, o, p);
+    if (postpones_end(ts, p, previous_ns)) {
+        if (p->ends_ns > previous_ns)
+            extend_firing(ts, o, p, effects);
+    } else if (may_be_lapsed_firing(ts, o, p)) {
+        await_repetition(ts, o, p, effects);
+    } else if (p->starts_ns || !is_clearly_before(p->ev->time_ns, get_latest_arrival(ts, o))) {
+        resolve_posted(ts, o, p, effects);
+    }
+}
+
+/* --- Firing posts that have waited --- */
+
+/* Returns whether the post has waited, and arrived before `time_ns`. Of the receiver's clock and the leader's, the one
+ * counts that makes the post newer, so that a slow clock loses no page. */
+static bool has_waited_since_before(const struct kap_topics *ts, const struct kap_post *p, int64_t time_ns)
+{
+    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+    return time_ns <= now_ns && is_clearly_before(p->ev->time_ns, time_ns) &&
+           (kap_absence_has_delayed(ts, p->ev->time_ns) || is_clearly_before(now_ns - p->waited_ns, time_ns));
+}
+
 /* Returns whether a firing post has waited while its alert was ended, so that it must not open the alert again. Against
- * an expiry, it counts as long as its own end has not passed. */
+ * an expiry, it counts as long as its own end has not passed. A user's end has the time of its execution and not of its
+ * arrival, so it counts only if it was executed while the post was out of reach. */
 static bool precedes_end(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p)
 {
-    if (!o || !is_clearly_before(p->ev->time_ns, o->state->time_ns))
+    const int64_t ended_ns = o ? get_latest_arrival(ts, o) : 0;
+    if (!o || !is_clearly_before(p->ev->time_ns, ended_ns))
         return false;
     struct kap_event *end = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
-    const bool has_expired = kap_event_has_expired(end);
+    const bool has_expired = kap_event_has_expired(end), is_by_user = kap_event_is_closed(end);
     kap_event_unref(end);
-    return has_expired ? p->ends_ns <= kap_clock_wall(ts->opts.clock)
-                       : kap_absence_has_delayed(ts, p->ev->time_ns) && kap_absence_has_delayed(ts, o->state->time_ns);
+    if (has_expired)
+        return p->ends_ns <= kap_clock_wall(ts->opts.clock);
+    return has_waited_since_before(ts, p, KAP_MIN(ended_ns, o->timestamps.reached_ns[KAP_LEVEL_OK])) &&
+           (!is_by_user || kap_absence_has_delayed(ts, ended_ns));
+}
+
+/* Executes a close that has overtaken the post which has just opened its alert. */
+static void apply_remembered_close(struct kap_topics *ts, const struct kap_post *p, struct kap_effects *effects)
+{
+    const int64_t *closed_ns = ts->table.closes ? kap_map_get(ts->table.closes, p->ev->id) : NULL;
+    if (closed_ns && has_waited_since_before(ts, p, *closed_ns))
+        kap_posted_close(ts, &(struct kap_close){ p->ev->id, *closed_ns, .has_waited = true }, effects);
 }
 
 /* --- Applying a post --- */
@@ -318,10 +425,9 @@ void kap_posted_apply(struct kap_topics *ts, const struct kap_post *p, struct ka
             kap_repetitions_begin_new_outage(ts, o, effects);
     } else if (fires && !is_from_lagging_sender(ts, o, p) && !precedes_end(ts, o, p)) {
         open_posted(ts, p, effects);
-    } else if (ends && o && may_be_lapsed_firing(ts, o, p)) {
-        await_repetition(ts, o, p, effects);
+        apply_remembered_close(ts, p, effects);
     } else if (ends && o) {
-        resolve_posted(ts, o, p, effects);
+        apply_ended_post(ts, o, p, effects);
     }
 }
 
@@ -363,38 +469,48 @@ static bool is_open_ended_row(const struct kap_active_alert *o)
     return !o->is_published && kap_str_is(rule.node, KAP_POSTED_RUN) && !kap_str_is(rule.run, KAP_POSTED_RUN);
 }
 
-/* Times are compared only for a close that has waited. Otherwise a member with a slow clock could close nothing. */
+static void store_close(struct kap_topics *ts, struct kap_str id, int64_t closed_ns)
+{
+    struct kap_alert_table *table = &ts->table;
+    if (table->closes && kap_map_len(table->closes) == REMEMBERED_CLOSES_MAX && !kap_absence_lasts(&table->absence))
+        kap_posted_forget_closes(ts);
+    if (!table->closes)
+        table->closes = kap_map_new();
+    int64_t *time_ns = kap_map_get(table->closes, id);
+    if (!time_ns && kap_map_len(table->closes) < REMEMBERED_CLOSES_MAX) {
+        time_ns = KAP_NEW(int64_t);
+        (void)kap_map_put(table->closes, id, time_ns);
+    }
+    if (time_ns)
+        *time_ns = KAP_MAX(*time_ns, closed_ns);
+}
+
+/* The recovery gets the time of the close's arrival, so that a later post still counts if it has waited too. */
 void kap_posted_close(struct kap_topics *ts, const struct kap_close *c, struct kap_effects *effects)
 {
-    const bool has_waited = c->is_repeated || kap_absence_has_delayed(ts, c->time_ns);
+    const bool has_waited = c->has_waited || kap_absence_has_delayed(ts, c->time_ns);
+    const int64_t closed_ns = KAP_MIN(c->time_ns, kap_clock_wall(ts->opts.clock));
+    bool was_open = false;
     struct kap_active_alert *o;
     for (size_t at = 0; (o = find_next_open_row(ts, c->id, &at));) {
         if (!is_open_ended_row(o))
             continue;
-        if (!has_waited || o->state->time_ns <= c->time_ns)
-            kap_sources_end(ts, o, effects, end_without_reason, NULL);
-        else if (o->timestamps.began_ns < c->time_ns)
-            begin_anew(ts, o, c->time_ns, effects);
+        was_open = true;
+        if (!has_waited || get_latest_arrival(ts, o) <= closed_ns)
+            kap_sources_end_at(ts, o, closed_ns, effects, end_without_reason, NULL);
+        else if (o->timestamps.began_ns < closed_ns)
+            begin_anew(ts, o, closed_ns, effects);
     }
-    kap_posted_remember_close(ts, c);
+    if (!was_open || kap_absence_lasts(&ts->table.absence))
+        store_close(ts, c->id, closed_ns);
 }
 
-/* --- Closes during an absence --- */
+/* --- Remembered closes --- */
 
 void kap_posted_remember_close(struct kap_topics *ts, const struct kap_close *c)
 {
-    struct kap_alert_table *table = &ts->table;
-    if (!kap_absence_lasts(&table->absence))
-        return;
-    if (!table->closes)
-        table->closes = kap_map_new();
-    int64_t *time_ns = kap_map_get(table->closes, c->id);
-    if (!time_ns && kap_map_len(table->closes) < REMEMBERED_CLOSES_MAX) {
-        time_ns = KAP_NEW(int64_t);
-        (void)kap_map_put(table->closes, c->id, time_ns);
-    }
-    if (time_ns)
-        *time_ns = KAP_MAX(*time_ns, c->time_ns);
+    if (kap_absence_lasts(&ts->table.absence))
+        store_close(ts, c->id, c->time_ns);
 }
 
 void kap_posted_forget_closes(struct kap_topics *ts)
@@ -405,19 +521,22 @@ void kap_posted_forget_closes(struct kap_topics *ts)
     kap_map_free(KAP_STEAL(ts->table.closes));
 }
 
-/* Only this thread uses the map, and nothing is added to it outside of an absence. */
+/* Only this thread uses the map. It is taken from the table, because a command may be executed at once. */
 void kap_posted_repeat_closes(struct kap_topics *ts)
 {
     const struct kap_alert_table_driver *d = &ts->opts.driver;
+    struct kap_map *closes = KAP_STEAL(ts->table.closes);
     struct kap_str id;
     void *time_ns;
     assert(!kap_absence_lasts(&ts->table.absence));
-    for (size_t i = 0; d->command && ts->table.closes && kap_map_next(ts->table.closes, &i, &id, &time_ns);) {
+    for (size_t i = 0; closes && kap_map_next(closes, &i, &id, &time_ns);) {
         KAP_AUTO_BUF struct kap_buf command = { 0 };
-        kap_command_close(&(struct kap_close){ id, *(const int64_t *)time_ns, .is_repeated = true }, &command);
-        d->command(d->ctx, kap_buf_str(&command));
+        kap_command_close(&(struct kap_close){ id, *(const int64_t *)time_ns, .has_waited = true }, &command);
+        if (d->command)
+            d->command(d->ctx, kap_buf_str(&command));
+        kap_free(time_ns);
     }
-    kap_posted_forget_closes(ts);
+    kap_map_free(closes);
 }
 
 /* --- Queries --- */

@@ -5,8 +5,12 @@
  * resolved firing stays as a source with the level OK, because earlier posts of it may still be waiting at another
  * member. An open-ended alert has a single firing without a start time.
  *
- * Posts and closes count in the order in which they were made, even if they have waited at a member that was absent
- * (absence.h).
+ * Posts and closes count in the order of their arrival, even if they have *waited*: in a socket, which the receiving
+ * member measures, or at a member that was absent (absence.h). The arrival of a request that has not waited is not
+ * compared, so that a member with a slow clock can still open and close alerts.
+ *
+ * A post's `startsAt` and `endsAt` are compared with those of earlier posts where possible, and not with this server's
+ * clock, which may be wrong.
  *
  * Threads: the caller holds the lock of the topics, except where noted. A function that takes `effects` may release the
  * lock to run them, so pointers to rows are invalid afterwards. */
@@ -15,6 +19,7 @@
 
 #include "alerts/state/events/event.h"
 
+struct kap_active_alert;
 struct kap_effects;
 struct kap_topics;
 
@@ -27,31 +32,37 @@ enum { KAP_OPEN_ENDED_ROWS_MAX = 100000 };
 struct kap_post {
     struct kap_event *ev;
     int64_t starts_ns, ends_ns;
+    /* How long the post of an open-ended alert has waited at the member that received it, or 0. */
+    int64_t waited_ns;
 };
 
 /* Opens, extends or resolves the post's firing. */
 void kap_posted_apply(struct kap_topics *ts, const struct kap_post *p, struct kap_effects *effects);
+/* Returns the `endsAt` of the row's latest event, or INT64_MAX if it has none. */
+int64_t kap_posted_read_stated_end(struct kap_topics *ts, const struct kap_active_alert *o);
 
 /* The statement that an open-ended alert is over. */
 struct kap_close {
     struct kap_str id;
     /* When a member received the statement. */
     int64_t time_ns;
-    /* The statement was applied during an absence (absence.h), and is repeated for the members that were absent. */
-    bool is_repeated;
+    /* The statement has waited at that member, or is repeated for the members that were absent (absence.h). */
+    bool has_waited;
 };
 
 /* Resolves the open-ended alert in all topics to which it was posted, unless it was posted again after the close. */
 void kap_posted_close(struct kap_topics *ts, const struct kap_close *c, struct kap_effects *effects);
 /* Remembers a close if a member is absent. Only that member may have the alert, or may receive it again. */
 void kap_posted_remember_close(struct kap_topics *ts, const struct kap_close *c);
-/* Frees the remembered closes. */
+/* Frees the remembered closes. Outside of an absence, those are the closes that have found no open alert. */
 void kap_posted_forget_closes(struct kap_topics *ts);
 /* Passes the remembered closes to the leader, and forgets them. Call it on the driver's thread, without the lock. */
 void kap_posted_repeat_closes(struct kap_topics *ts);
 
 /* --- For any thread, without the lock --- */
 
+/* Appends the command that posts an open-ended alert whose request has waited for `waited_ns`. */
+void kap_command_post_open_ended(const struct kap_event *ev, int64_t waited_ns, struct kap_buf *out);
 /* Appends the command that calls kap_posted_close() on the leader. */
 void kap_command_close(const struct kap_close *c, struct kap_buf *out);
 /* Returns a topic in which an alert with this ID is open, or NULL if there is none. */

@@ -17,6 +17,7 @@
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/lifecycle/succession.h"
+#include "alerts/state/table/clock_steps.h"
 #include "alerts/state/table/encoding.h"
 #include "alerts/state/table/threads.h"
 #include "base/memory/mem.h"
@@ -40,7 +41,7 @@ enum command {
     CALL_WITHOUT_KEY = 25,
     CLOSE = 30,
     PING,
-    REPEATED_CLOSE,
+    WAITED_CLOSE,
     ANNOTATE = 40,
     FORWARD,
     MAY_HAVE_ARRIVED,
@@ -649,12 +650,22 @@ void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t end
     kap_event_encode(ev, out);
 }
 
+/* The event takes the rest of the command, and such an alert has no end. So the wait is added to KAP_NO_EXPIRY_NS. */
+void kap_command_post_open_ended(const struct kap_event *ev, int64_t waited_ns, struct kap_buf *out)
+{
+    kap_command_post(ev, 0, KAP_NO_EXPIRY_NS + waited_ns, out);
+}
+
 static void execute_post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_post p = { .starts_ns = (int64_t)kap_get_le64(r, "number") };
     p.ends_ns = (int64_t)kap_get_le64(r, "number");
     if (r->bad || kap_event_decode(r->in, &p.ev, NULL) != KAP_OK)
         return;
+    if (kap_event_is_open_ended(p.ev) && p.ends_ns > KAP_NO_EXPIRY_NS) {
+        p.waited_ns = p.ends_ns - KAP_NO_EXPIRY_NS;
+        p.ends_ns = KAP_NO_EXPIRY_NS;
+    }
     kap_heartbeats_note_post(ts, p.ev, effects);
     kap_posted_apply(ts, &p, effects);
     kap_event_unref(p.ev);
@@ -662,14 +673,14 @@ static void execute_post(struct kap_topics *ts, struct kap_reader *r, struct kap
 
 void kap_command_close(const struct kap_close *c, struct kap_buf *out)
 {
-    kap_add_u64(out, c->is_repeated ? REPEATED_CLOSE : CLOSE);
+    kap_add_u64(out, c->has_waited ? WAITED_CLOSE : CLOSE);
     kap_add_str(out, c->id);
     add_time(out, c->time_ns);
 }
 
-static void read_and_close(struct kap_topics *ts, struct kap_reader *r, bool is_repeated, struct kap_effects *effects)
+static void read_and_close(struct kap_topics *ts, struct kap_reader *r, bool has_waited, struct kap_effects *effects)
 {
-    struct kap_close c = { .id = kap_get_bytes(r, "event"), .is_repeated = is_repeated };
+    struct kap_close c = { .id = kap_get_bytes(r, "event"), .has_waited = has_waited };
     c.time_ns = get_wall_time(r);
     if (!r->bad)
         kap_posted_close(ts, &c, effects);
@@ -680,7 +691,7 @@ static void execute_close(struct kap_topics *ts, struct kap_reader *r, struct ka
     read_and_close(ts, r, false, effects);
 }
 
-static void execute_repeated_close(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+static void execute_waited_close(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     read_and_close(ts, r, true, effects);
 }
@@ -755,7 +766,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [POST] = execute_post,
         [FORWARD] = execute_forward,
         [CLOSE] = execute_close,
-        [REPEATED_CLOSE] = execute_repeated_close,
+        [WAITED_CLOSE] = execute_waited_close,
         [PING] = execute_ping,
         [ANNOTATE] = execute_annotate,
         [REPLAYED] = execute_replayed,
@@ -770,6 +781,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
     struct kap_effects effects = { 0 };
     struct kap_reader r = { .in = command };
     const uint64_t kind = kap_get_u64(&r, "command");
+    kap_clock_steps_follow(ts, true);
     kap_lock(&ts->lock);
     if (kind < KAP_COUNT(functions) && functions[kind])
         functions[kind](ts, &r, &effects);

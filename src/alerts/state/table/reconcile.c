@@ -13,6 +13,7 @@
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/lifecycle/no_data.h"
+#include "alerts/state/table/clock_steps.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -168,45 +169,6 @@ void kap_reconcile_done(struct kap_reconcile *v)
     kap_event_unref(v->representative);
 }
 
-/* Calls `fn` for each time in the row's notification log and escalations that is compared with the clock or with
- * another of these times. */
-static void each_time(struct kap_active_alert *o, void (*fn)(int64_t *time_ns, int64_t *ctx), int64_t *ctx)
-{
-    for (size_t i = 0; i < o->nflog_count; i++)
-        fn(&o->nflog[i].queued_ns, ctx);
-    for (size_t i = 0; i < o->nescalations; i++) {
-        struct kap_escalation *e = &o->escalations[i];
-        int64_t *const times[] = { &e->round_ns, &e->shift_ns, &e->acknowledged_ns, &e->ack_copied_ns };
-        for (size_t k = 0; k < KAP_COUNT(times); k++)
-            fn(times[k], ctx);
-    }
-}
-
-/* Callback for each_time() that finds the latest time. */
-static void update_latest(int64_t *time_ns,
-                          int64_t *latest_ns) /* NOLINT(readability-non-const-parameter): each_time() */
-{
-    *latest_ns = KAP_MAX(*latest_ns, *time_ns);
-}
-
-/* Callback for each_time() that subtracts `*by_ns` from a time that is set. */
-static void move_back(int64_t *time_ns, int64_t *by_ns) /* NOLINT(readability-non-const-parameter): each_time() */
-{
-    if (*time_ns)
-        *time_ns = KAP_MAX(*time_ns - *by_ns, 1);
-}
-
-/* Shifts the row's times into the past if any is in the future, as happens after a leader whose clock was ahead. The
- * times keep their order and distances, and the latest one ends up just before now. */
-static void move_times_back(struct kap_active_alert *o, int64_t now_ns)
-{
-    int64_t latest_ns = 0;
-    each_time(o, update_latest, &latest_ns);
-    int64_t by_ns = latest_ns - now_ns + 1;
-    if (by_ns > 0)
-        each_time(o, move_back, &by_ns);
-}
-
 /* Replaces the contents of `out` by all that the leader decides about the row, so that a change can be detected. */
 static void encode_decisions(const struct kap_active_alert *o, struct kap_buf *out)
 {
@@ -248,7 +210,7 @@ static void reconcile_row(struct kap_reconcile *v)
         return;
     }
     encode_decisions(v->alert, &v->ts->table.before);
-    move_times_back(v->alert, v->now_ns);
+    kap_clock_steps_limit_row(v->alert, v->now_ns);
     if (v->alert->is_nflog_assumed)
         kap_due_assume_nflog(v);
     kap_due_reconcile(v);
@@ -496,9 +458,9 @@ void kap_topics_stop_leading(struct kap_topics *ts)
 
 int64_t kap_topics_run(struct kap_topics *ts, bool decides)
 {
-    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
-    int64_t next_ns = kap_tasks_poll(ts, wall_ns);
     decides = decides && ts->opts.driver.notify;
+    const int64_t wall_ns = kap_clock_steps_follow(ts, decides);
+    int64_t next_ns = kap_tasks_poll(ts, wall_ns);
     const int64_t heartbeats_ns = decides ? kap_heartbeats_check(ts, wall_ns) : INT64_MAX;
     if (decides)
         kap_brief_alerts_send_pages(ts);

@@ -262,13 +262,13 @@ void kap_alert_source_set_rule(struct kap_topics *ts, struct kap_active_alert *o
 /* Turns a source's latest event into its recovery, and adds that to the effects, which take ownership of `ev`. The
  * recovery has the present time, so it gets a source hash of its own. Otherwise the replicated log would take the
  * node's later events for older ones. */
-static void raise_recovery(struct kap_topics *ts, const struct kap_active_alert *o, struct kap_effects *effects,
+static void raise_recovery(const struct kap_active_alert *o, int64_t time_ns, struct kap_effects *effects,
                            struct kap_event *ev, const char *reason)
 {
     const int64_t last_ns = ev->time_ns, open_ns = get_alert_start(ev);
     ev->previous = ev->level;
     ev->level = KAP_LEVEL_OK;
-    ev->time_ns = KAP_MAX(kap_clock_wall(ts->opts.clock), KAP_MIN(last_ns, INT64_MAX - 1) + 1);
+    ev->time_ns = KAP_MAX(time_ns, KAP_MIN(last_ns, INT64_MAX - 1) + 1);
     if (__builtin_sub_overflow(ev->time_ns, open_ns, &ev->duration_ns))
         ev->duration_ns = INT64_MAX;
     ev->sequence = ev->nth = 0;
@@ -286,8 +286,8 @@ static void raise_recovery(struct kap_topics *ts, const struct kap_active_alert 
 /* A recovery is raised for each ending source whose latest event was kept, so handlers that get every event get each of
  * them. Other sources are dropped without an event. If that leaves no open source, one is added back, so that a
  * recovery can close the row. */
-void kap_sources_end(struct kap_topics *ts, struct kap_active_alert *o, struct kap_effects *effects,
-                     const char *(*reason)(void *ctx, const struct kap_alert_source *s), void *ctx)
+void kap_sources_end_at(struct kap_topics *ts, struct kap_active_alert *o, int64_t time_ns, struct kap_effects *effects,
+                        const char *(*reason)(void *ctx, const struct kap_alert_source *s), void *ctx)
 {
     const char *dropped_reason = NULL; /* Reason of a source that was dropped without an event. */
     const enum kap_level level = o->level;
@@ -308,7 +308,7 @@ void kap_sources_end(struct kap_topics *ts, struct kap_active_alert *o, struct k
         else
             apply_group_event(ts, o, ev);
         kap_effects_add_change(ts, effects, o);
-        raise_recovery(ts, o, effects, ev, dropped_reason);
+        raise_recovery(o, time_ns, effects, ev, dropped_reason);
         return;
     }
     if (dropped_reason && get_highest_level(o) != level)
@@ -318,6 +318,12 @@ void kap_sources_end(struct kap_topics *ts, struct kap_active_alert *o, struct k
     for (size_t i = 0; i < o->nsources; i++) {
         const char *why = o->sources[i].has_latest_event || o->sources[i].event ? reason(ctx, &o->sources[i]) : NULL;
         if (why)
-            raise_recovery(ts, o, effects, kap_alert_source_decode_event(ts, o, &o->sources[i]), why);
+            raise_recovery(o, time_ns, effects, kap_alert_source_decode_event(ts, o, &o->sources[i]), why);
     }
+}
+
+void kap_sources_end(struct kap_topics *ts, struct kap_active_alert *o, struct kap_effects *effects,
+                     const char *(*reason)(void *ctx, const struct kap_alert_source *s), void *ctx)
+{
+    kap_sources_end_at(ts, o, kap_clock_wall(ts->opts.clock), effects, reason, ctx);
 }

@@ -142,6 +142,9 @@ void kap_alert_source_set_rule(struct kap_topics *ts, struct kap_active_alert *o
  * is "ID: REASON". If the text is empty, the message stays as it was. */
 void kap_sources_end(struct kap_topics *ts, struct kap_active_alert *o, struct kap_effects *effects,
                      const char *(*reason)(void *ctx, const struct kap_alert_source *s), void *ctx);
+/* Like kap_sources_end(), but the recoveries have the time `time_ns` instead of the present one. */
+void kap_sources_end_at(struct kap_topics *ts, struct kap_active_alert *o, int64_t time_ns, struct kap_effects *effects,
+                        const char *(*reason)(void *ctx, const struct kap_alert_source *s), void *ctx);
 
 /* --- inhibitors.c: inhibition by categories --- */
 /* Computes what the source inhibits from its rule and the event's tags. The source must not be counted as an inhibitor

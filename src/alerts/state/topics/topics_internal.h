@@ -144,8 +144,11 @@ struct kap_alert_table {
     int64_t heartbeats_check_ns;
     /* When this member may have missed posts and pings. */
     struct kap_absence absence;
-    /* The times (int64_t) of the closes during the present absence, by event ID (posted.c). It may be NULL. */
+    /* The times (int64_t) of the closes that may have overtaken a post, by event ID (posted.c). It may be NULL. */
     struct kap_map *closes;
+    /* The latest reading of the wall clock minus the monotonic clock (clock_steps.h), if there has been one. */
+    int64_t clock_offset_ns;
+    bool has_clock_offset;
     /* Former destinations (struct kap_former_destination) by "HANDLER@ADDRESS". */
     struct kap_map *former_destinations;
     /* Cache of the steps (struct kap_steps) of on-call schedules, by their names. */

@@ -33,6 +33,7 @@ struct notification {
 struct world {
     struct kap_clock clock;
     int64_t now_ns;
+    int64_t stepped_ns; /* the sum of all steps of the wall clock */
     struct kap_topics *members[MEMBERS];
     size_t leader;
     struct kap_silences *silences;
@@ -363,6 +364,12 @@ static inline int64_t world_time(void *ctx)
     return ((const struct world *)ctx)->now_ns;
 }
 
+static inline int64_t world_mono_time(void *ctx)
+{
+    const struct world *w = ctx;
+    return w->now_ns - w->stepped_ns;
+}
+
 static inline bool has_followers(void *ctx)
 {
     return true;
@@ -448,7 +455,7 @@ static inline struct kap_topics *member_new(struct world *w, struct kap_alert_ch
 static inline struct world *world_new(struct kap_alert_changes *changes)
 {
     struct world *w = KAP_NEW(struct world);
-    w->clock = (struct kap_clock){ world_time, world_time, w };
+    w->clock = (struct kap_clock){ world_time, world_mono_time, w };
     w->now_ns = START_NS + KAP_HOUR;
     w->silences = kap_silences_new();
     w->changes = changes;
@@ -554,6 +561,13 @@ static inline void jump(struct world *w, int64_t by_ns)
 {
     w->now_ns += by_ns;
     settle(w);
+}
+
+/* Sets the wall clock, while no time passes. */
+static inline void step_clock(struct world *w, int64_t by_ns)
+{
+    w->stepped_ns += by_ns;
+    jump(w, by_ns);
 }
 
 static inline void change_leader(struct world *w)

@@ -63,6 +63,33 @@ WORLD_TEST(a_heartbeat_that_is_never_pinged_alerts_once_and_recovers_at_a_ping)
     expect_after(w, KAP_HOUR, "log:CRITICAL");
 }
 
+WORLD_TEST(steps_of_the_clock_neither_shorten_nor_lengthen_the_interval)
+{
+    static const int64_t steps_ns[] = { 5 * KAP_HOUR, -5 * KAP_HOUR, -3 * KAP_HOUR, 3 * KAP_HOUR };
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    ping_at(w, w->now_ns);
+    for (size_t i = 0; i < KAP_COUNT(steps_ns); i++) {
+        advance(w, 10 * KAP_MINUTE);
+        step_clock(w, steps_ns[i]);
+    }
+    change_leader(w);
+    expect_after(w, 20 * KAP_MINUTE, "log:CRITICAL");
+}
+
+WORLD_TEST(the_correction_of_a_clock_that_was_ahead_at_the_start_makes_no_heartbeat_overdue)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    ping_at(w, w->now_ns);
+    w->now_ns += 5 * KAP_HOUR + 10 * KAP_MINUTE;
+    kap_topics_stop_leading(leader(w));
+    kap_topics_note_start(leader(w));
+    settle(w);
+    step_clock(w, -5 * KAP_HOUR);
+    expect_after(w, 50 * KAP_MINUTE, "log:CRITICAL");
+}
+
 WORLD_TEST(pings_in_time_send_nothing_and_count_from_the_last_one)
 {
     struct kap_heartbeat_status status;

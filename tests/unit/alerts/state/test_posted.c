@@ -458,6 +458,205 @@ WORLD_TEST(a_server_that_starts_alone_waits_some_seconds_before_it_escalates_sto
     SENT(w, "bob/chat:CRITICAL");
 }
 
+/* --- Requests that have waited in a socket --- */
+
+/* Creates the open-ended alert at a member whose clock is `behind_ns` slow, with a request that has waited there. */
+static void create_after_wait(struct world *w, int64_t waited_ns, int64_t behind_ns)
+{
+    struct kap_buf command = { 0 };
+    w->now_ns -= waited_ns + behind_ns;
+    struct kap_event *ev = make_open_ended(w, "t", "x", KAP_LEVEL_CRITICAL);
+    w->now_ns += waited_ns + behind_ns;
+    kap_command_post_open_ended(ev, waited_ns, &command);
+    kap_event_unref(ev);
+    execute(w, &command);
+}
+
+static void close_after_wait(struct world *w, int64_t waited_ns)
+{
+    struct kap_buf command = { 0 };
+    kap_command_close(&(struct kap_close){ KAP_STR("opsgenie:x"), w->now_ns - waited_ns, true }, &command);
+    execute(w, &command);
+}
+
+WORLD_TEST(an_old_close_does_not_end_the_next_outage)
+{
+    add_handler(w, "log", "");
+    create_alert(w, "t", KAP_LEVEL_CRITICAL);
+    advance(w, 10 * KAP_S);
+    close_after_wait(w, 20 * KAP_S);
+    SENT(w, "log:CRITICAL");
+    close_after_wait(w, 5 * KAP_S);
+    SENT(w, "log:OK");
+}
+
+WORLD_TEST(a_post_that_has_waited_opens_the_alert_only_if_it_arrived_after_the_close)
+{
+    add_handler(w, "log", "");
+    create_alert(w, "t", KAP_LEVEL_CRITICAL);
+    advance(w, KAP_MINUTE);
+    close_after_wait(w, 30 * KAP_S);
+    create_after_wait(w, 40 * KAP_S, 0);
+    SENT(w, "log:CRITICAL log:OK");
+    create_after_wait(w, 20 * KAP_S, 0);
+    SENT(w, "log:CRITICAL");
+}
+
+WORLD_TEST(a_slow_clock_of_the_receiving_member_loses_no_post)
+{
+    add_handler(w, "log", "");
+    create_alert(w, "t", KAP_LEVEL_CRITICAL);
+    close_alert(w);
+    advance(w, 10 * KAP_S);
+    create_after_wait(w, 5 * KAP_S, 40 * KAP_S);
+    SENT(w, "log:CRITICAL log:OK log:CRITICAL");
+}
+
+WORLD_TEST(a_close_that_has_overtaken_the_first_post_ends_the_alert)
+{
+    add_handler(w, "log", "");
+    close_alert(w);
+    advance(w, 10 * KAP_S);
+    create_after_wait(w, 20 * KAP_S, 0);
+    SENT(w, "log:CRITICAL log:OK");
+    create_after_wait(w, 5 * KAP_S, 0);
+    SENT(w, "log:CRITICAL");
+}
+
+WORLD_TEST(an_old_resolution_without_a_start_does_not_end_the_next_outage)
+{
+    add_handler(w, "log", "");
+    const int64_t ends_ns = w->now_ns;
+    struct kap_event *waiting = make_expiring(w, "t", 0);
+    advance(w, 10 * KAP_S);
+    post_expiring(w, KAP_HOUR);
+    post_event(w, waiting, ends_ns);
+    SENT(w, "log:CRITICAL");
+}
+
+/* --- Wrong clocks --- */
+
+/* Posts the alert "DiskFull" with the times of its sender. It is resolved if its end has passed by the world's clock. */
+static void post_with_times(struct world *w, int64_t starts_ns, int64_t ends_ns)
+{
+    struct kap_buf command = { 0 };
+    struct kap_event *ev = make_expiring(w, "t", ends_ns - w->now_ns);
+    ev->level = ends_ns > w->now_ns ? KAP_LEVEL_CRITICAL : KAP_LEVEL_OK;
+    kap_command_post(ev, starts_ns, ends_ns, &command);
+    kap_event_unref(ev);
+    execute(w, &command);
+}
+
+/* Posts each minute as a Prometheus does whose clock is right. */
+static void repeat_with_right_clock(struct world *w, int minutes)
+{
+    for (int i = 0; i < minutes; i++) {
+        advance(w, KAP_MINUTE);
+        post_with_times(w, START_NS, world_mono_time(w) + 4 * KAP_MINUTE);
+    }
+}
+
+WORLD_TEST(posts_that_seem_expired_keep_their_alert_open_until_one_brings_its_end_forward)
+{
+    add_handler(w, "log", "");
+    repeat_with_right_clock(w, 1);
+    step_clock(w, KAP_HOUR);
+    repeat_with_right_clock(w, 10);
+    change_leader(w);
+    repeat_with_right_clock(w, 10);
+    SENT(w, "log:CRITICAL");
+    post_with_times(w, START_NS, world_mono_time(w));
+    SENT(w, "log:OK");
+}
+
+WORLD_TEST(an_alert_expires_in_time_after_the_clock_was_corrected)
+{
+    add_handler(w, "log", "");
+    repeat_with_right_clock(w, 1);
+    step_clock(w, KAP_HOUR);
+    post_with_times(w, START_NS, w->now_ns + KAP_HOUR);
+    step_clock(w, -KAP_HOUR);
+    repeat_with_right_clock(w, 1);
+    advance(w, 4 * KAP_MINUTE - KAP_S);
+    SENT(w, "log:CRITICAL");
+    advance(w, 2 * KAP_S);
+    SENT(w, "log:OK");
+}
+
+WORLD_TEST(a_single_post_keeps_its_end_over_a_step_and_its_correction)
+{
+    add_handler(w, "log", "");
+    post_with_times(w, START_NS, w->now_ns + 30 * KAP_MINUTE);
+    step_clock(w, KAP_HOUR);
+    advance(w, KAP_MINUTE);
+    step_clock(w, -KAP_HOUR);
+    advance(w, 29 * KAP_MINUTE - KAP_S);
+    SENT(w, "log:CRITICAL");
+    advance(w, 2 * KAP_S);
+    SENT(w, "log:OK");
+}
+
+WORLD_TEST(a_resolution_by_a_wrong_clock_does_not_outlive_its_correction)
+{
+    add_handler(w, "log", "");
+    post_with_times(w, START_NS, w->now_ns + 30 * KAP_MINUTE);
+    step_clock(w, KAP_HOUR);
+    post_with_times(w, START_NS, world_mono_time(w) + 4 * KAP_MINUTE);
+    step_clock(w, -KAP_HOUR);
+    repeat_with_right_clock(w, 1);
+    SENT(w, "log:CRITICAL log:OK log:CRITICAL");
+}
+
+WORLD_TEST(a_repeated_resolution_extends_its_alert_only_once)
+{
+    add_handler(w, "log", "");
+    repeat_with_right_clock(w, 1);
+    w->now_ns += 10 * KAP_MINUTE; /* The server is down. */
+    const int64_t ends_ns = w->now_ns - KAP_MINUTE;
+    for (int i = 0; i < 2; i++) {
+        post_with_times(w, START_NS, ends_ns);
+        advance(w, KAP_MINUTE);
+    }
+    SENT(w, "log:CRITICAL log:OK");
+}
+
+WORLD_TEST(a_prompt_resolution_counts_although_the_previous_end_has_passed)
+{
+    add_handler(w, "log", "");
+    repeat_with_right_clock(w, 1);
+    w->now_ns += 10 * KAP_MINUTE;
+    post_with_times(w, START_NS, w->now_ns);
+    SENT(w, "log:CRITICAL log:OK");
+}
+
+WORLD_TEST(a_start_after_the_stated_end_is_a_new_outage_however_the_senders_times_lag)
+{
+    add_handler(w, "log", "");
+    post_with_times(w, START_NS, w->now_ns + KAP_HOUR);
+    const int64_t ends_ns = w->now_ns - 30 * KAP_S;
+    post_with_times(w, START_NS, ends_ns);
+    post_with_times(w, ends_ns - KAP_S, w->now_ns + KAP_HOUR);
+    SENT(w, "log:CRITICAL log:OK");
+    post_with_times(w, ends_ns + KAP_S, w->now_ns + KAP_HOUR);
+    SENT(w, "log:CRITICAL");
+}
+
+WORLD_TEST(steps_of_the_clock_neither_take_nor_delay_an_escalation_step)
+{
+    add_handler(w, "oncall", "");
+    create_alert(w, "t", KAP_LEVEL_CRITICAL);
+    advance(w, 3 * KAP_MINUTE);
+    SENT(w, "ann/chat:CRITICAL ann/pager:CRITICAL");
+    step_clock(w, KAP_HOUR);
+    advance(w, 3 * KAP_MINUTE);
+    step_clock(w, -KAP_HOUR);
+    change_leader(w);
+    advance(w, 4 * KAP_MINUTE - KAP_S);
+    SENT(w, "");
+    advance(w, 2 * KAP_S);
+    SENT(w, "bob/chat:CRITICAL");
+}
+
 /* --- Merging the two sides of a partition --- */
 
 /* Makes `w` and a second world, which gets the same time, the two sides of a partition. */
