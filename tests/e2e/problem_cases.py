@@ -677,6 +677,23 @@ def name_an_unknown_team(scene):
     scene.add_handler('shop', 'chat', scene.open_sink())
 
 
+@case('PostsExpired', is_quick=True)
+def post_with_a_slow_clock(scene):
+    """A resolution that is repeated with the same end is no fault."""
+    def post(sender, ends):
+        alert = {'labels': {'alertname': sender}, 'generatorURL': f'http://user:secret@{sender}:9090/graph', 'startsAt': '2020-01-01T00:00:00Z',
+                 'endsAt': time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(ends))}
+        assert scene.first.request('POST', '/api/v2/alerts', [alert])[0] == 200
+    scene.start()
+    scene.add_handler('alertmanager', 'ops', scene.open_sink())
+    now = time.time()
+    for second in range(2):
+        post('resolved', now - 600)
+        post('slow', now - 600 + second)
+    yield {'sender': 'slow:9090'}
+    post('slow', time.time() + 600)
+
+
 def send_alerts_without_memory(scene, count, description):
     scene.first.command = lambda command=scene.first.command(): ['prlimit', f'--rss={1 << 20}', *command]
     scene.start()

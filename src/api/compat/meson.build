@@ -1,6 +1,7 @@
 sources += files(
     'alertmanager/alertmanager.c',
     'alertmanager/alertmanager_alerts.c',
+    'alertmanager/alertmanager_expired.c',
     'alertmanager/alertmanager_posted.c',
     'alertmanager/alertmanager_silence_edit.c',
     'alertmanager/alertmanager_silences.c',

@@ -293,6 +293,11 @@ KIND(RESPONDER_UNKNOWN, "ResponderUnknown", "responder", CLUSTER, WARNING, 0, NE
      "In the last day, an alert has [named a responder](../guides/senders.md#who-is-paged) that fits no topic, "
      "schedule or person, or fits several. It went to the default topic.",
      "Correct the name in the sender, define a schedule with that name, or add it to a person's `names`.")
+KIND(POSTS_EXPIRED, "PostsExpired", "sender", CLUSTER, CRITICAL, 0, 0, 300,
+     "Alerts of {subject} [arrive/arrived] expired",
+     "The sender repeats an alert in Alertmanager's format, and each post has ended by the server's clock. Its open "
+     "alerts stay open, but new ones page nobody.",
+     "Correct the clock of the sender or of the server, and check that NTP runs on both.")
 KIND(TEXTS_CUT, "TextsCut", "sender", CLUSTER, WARNING, 0, 0, 150,
      "Alerts of {subject} [lose/lost] their long texts",
      "[Memory is short or the alerts are too large](../reference/senders.md#limits), so the sender's texts are cut.",

@@ -19,6 +19,7 @@ static const char *const order[] = {
     "console/answers",
     "console/alert_take",
     "console/figures",
+    "alertmanager/expired",
     "v1/problem_tasks",
     "v1/activity_known",
     "v1/backtest_process:turn",

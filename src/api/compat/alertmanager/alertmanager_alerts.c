@@ -16,6 +16,7 @@
 #include "base/encoding/json_member.h"
 #include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
+#include "api/compat/alertmanager/alertmanager_expired.h"
 #include "api/compat/routes.h"
 #include "api/v1/senders.h"
 #include "cluster/alerts/alerts.h"
@@ -188,6 +189,7 @@ static enum kap_status submit_alert(const struct kap_api *api, struct admission 
     }
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     if (st == KAP_OK && !repeats_ended_alert(api, &alert, now_ns)) {
+        kap_expired_posts_check(alert.event, alert.starts_ns, alert.ends_ns, kap_clock_mono(api->clock));
         kap_command_post(alert.event, alert.starts_ns, alert.ends_ns, &command);
         kap_alerts_send_command(api->alerts, kap_buf_str(&command));
     }
