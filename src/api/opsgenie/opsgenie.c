@@ -250,8 +250,8 @@ static enum kap_status unacknowledge_alert(struct call *call, struct kap_str id)
 static enum kap_status close_alert(struct call *call, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
-    const int64_t time_ns = kap_clock_wall(call->api->clock) - kap_request_get_delay_ns(call->rq);
-    kap_command_close(&(struct kap_close){ id, time_ns }, &command);
+    const int64_t waited_ns = kap_request_get_delay_ns(call->rq);
+    kap_command_close(&(struct kap_close){ id, kap_clock_wall(call->api->clock) - waited_ns, waited_ns > 0 }, &command);
     kap_alerts_send_command(call->api->alerts, kap_buf_str(&command));
     return kap_api_await_submitted(call->api, &call->err);
 }
@@ -302,7 +302,18 @@ static const struct action *find_action(struct kap_str name)
     return NULL;
 }
 
-/* Runs one of the actions. An alert's ID is its alias, so both types of identifier work. */
+/* Returns whether the request has waited since before the open alert with this ID reached its present state. */
+static bool precedes_alert(const struct call *call, struct kap_str id)
+{
+    const struct kap_sym *topic = kap_topics_find_open_alert(call->api->topics, id);
+    struct kap_alert_timestamps timestamps;
+    return topic &&
+           kap_topics_get_timestamps(call->api->topics, (struct kap_row_name){ kap_sym_str(topic), id }, &timestamps) &&
+           kap_api_request_precedes(call->api, call->rq, &timestamps);
+}
+
+/* Runs one of the actions. An alert's ID is its alias, so both types of identifier work. The leader puts a close in
+ * order with the posts, which may have waited too. */
 static enum kap_status change_alert(struct call *call)
 {
     struct kap_arena *arena = kap_request_arena(call->rq);
@@ -314,7 +325,10 @@ static enum kap_status change_alert(struct call *call)
         return kap_fail(&call->err, KAP_EINVAL, "alerts have no tiny ID here: use identifierType=alias");
     KAP_TRY(kap_api_check_senders_ready(call->api, &call->err));
     call->key = kap_opsgenie_make_key(alias, arena);
-    return action->run(call, kap_open_ended_make_id(KAP_ORIGIN_OPSGENIE, call->key, arena));
+    const struct kap_str id = kap_open_ended_make_id(KAP_ORIGIN_OPSGENIE, call->key, arena);
+    if (action->run != close_alert && precedes_alert(call, id))
+        return kap_fail(&call->err, KAP_ESTATE, "the alert has changed while this request was waiting");
+    return action->run(call, id);
 }
 
 /* --- Heartbeats --- */

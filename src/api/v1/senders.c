@@ -29,6 +29,13 @@ enum kap_status kap_api_check_senders_ready(const struct kap_api *api, struct ka
     return KAP_OK;
 }
 
+bool kap_api_request_precedes(const struct kap_api *api, const struct kap_request *rq,
+                              const struct kap_alert_timestamps *timestamps)
+{
+    const int64_t waited_ns = kap_request_get_delay_ns(rq), now_ns = kap_clock_wall(api->clock);
+    return waited_ns && kap_alert_timestamps_latest(timestamps) > now_ns - waited_ns;
+}
+
 struct kap_str kap_api_get_sender_tail(const struct kap_request *rq)
 {
     const struct kap_str tail = kap_request_tail(rq);
@@ -116,13 +123,13 @@ static void report_refusal(struct kap_str sender, struct kap_str topic, const ch
 
 /* Passes the alert to the leader for its topic, if check_room() accepts it or a person has raised it. */
 static enum kap_status submit_to_topic(const struct kap_api *api, const struct kap_open_ended_alert *alert,
-                                       enum kap_memory_pressure pressure, struct kap_error *err)
+                                       int64_t waited_ns, enum kap_memory_pressure pressure, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     struct kap_event *ev = kap_open_ended_event_new(alert);
     const enum kap_status status = is_by_person(alert) ? KAP_OK : check_room(api, ev, pressure, err);
     if (status == KAP_OK) {
-        kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
+        kap_command_post_open_ended(ev, waited_ns, &command);
         send_command(api, &command);
     }
     kap_event_unref(ev);
@@ -140,7 +147,7 @@ enum kap_status kap_api_submit_open_ended(const struct kap_api *api, struct kap_
         cut_texts(rq, &copy.description, copy.labels);
     for (size_t i = 0; i < n; i++) {
         copy.topic = topics[i];
-        if (submit_to_topic(api, &copy, pressure, err) == KAP_OK)
+        if (submit_to_topic(api, &copy, kap_request_get_delay_ns(rq), pressure, err) == KAP_OK)
             continue;
         report_refusal(name_sender(rq, alert->labels), topics[i], err->msg);
         status = err->status;
@@ -205,8 +212,10 @@ enum kap_status kap_api_submit_ping(const struct kap_api *api, const struct kap_
 
 enum kap_status kap_api_await_submitted(const struct kap_api *api, struct kap_error *err)
 {
-    if (!kap_alerts_await_commands(api->alerts))
+    if (!kap_alerts_await_commands(api->alerts)) {
+        KAP_TRY(kap_api_check_senders_ready(api, err));
         return kap_fail(err, KAP_ESTATE, "the leader of the cluster has not confirmed this yet");
+    }
     /* A sender does not repeat a request that was accepted, so the request has to survive a crash of this server. */
     kap_alerts_store_if_alone(api->alerts);
     return KAP_OK;

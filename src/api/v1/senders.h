@@ -4,6 +4,7 @@
 #ifndef KAP_API_V1_SENDERS_H
 #define KAP_API_V1_SENDERS_H
 
+#include "alerts/silences/silences.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/annotations.h"
 #include "alerts/state/topics/recipients.h"
@@ -13,6 +14,10 @@
 /* Returns KAP_ESTATE while this member accepts no alerts. The request should then be repeated later or at another
  * member. */
 enum kap_status kap_api_check_senders_ready(const struct kap_api *api, struct kap_error *err);
+/* Returns whether the request has waited since before the alert with these timestamps began or changed its level. It
+ * must not act on the alert then, as its sender has meant an earlier state. */
+bool kap_api_request_precedes(const struct kap_api *api, const struct kap_request *rq,
+                              const struct kap_alert_timestamps *timestamps);
 /* Returns the rest of the request's path without a final slash, which senders often add. */
 struct kap_str kap_api_get_sender_tail(const struct kap_request *rq);
 /* Returns the team or the person with this name. The strings of the result are in the arena. */

@@ -17,7 +17,8 @@ struct kap_json; /* Defined in base/encoding/json.h. */
  * its execution. */
 void kap_alerts_send_command(struct kap_alerts *a, struct kap_str command);
 /* Waits until the leader has executed the commands that this member has sent so far. Returns false if that takes more
- * than five seconds; they are then executed later. */
+ * than five seconds; they are then executed later. Also returns false if this server has been removed from its cluster,
+ * and so discards them. */
 bool kap_alerts_await_commands(struct kap_alerts *a);
 /* Wakes the history thread, so that it writes records that another thread has added to the disk. */
 void kap_alerts_wake_history(struct kap_alerts *a);

@@ -365,9 +365,10 @@ static bool await_leader(struct kap_alerts *a, void (*set_number)(void *awaited)
     return are_executed;
 }
 
+/* A removed server discards its commands, which also ends the wait. */
 bool kap_alerts_await_commands(struct kap_alerts *a)
 {
-    return await_leader(a, select_last_command);
+    return await_leader(a, select_last_command) && !alerts_is_removed(a);
 }
 
 bool kap_alerts_await_logged(struct kap_alerts *a)

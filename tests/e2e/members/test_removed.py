@@ -1,6 +1,8 @@
 """A server that was removed from its cluster and keeps running, with and without `join`."""
 import datetime
+import json
 import pathlib
+import signal
 import sys
 import time
 import unittest
@@ -104,6 +106,18 @@ class Removed(unittest.TestCase):
         self.removed.write('cpu v=1')
         wait_for('it sends alerts', lambda: ('cpu', 'CRITICAL') in self.list_sent())
         wait_for('it calls the outgoing heartbeat', lambda: len(self.calls) > ncalls)
+
+    def test_a_request_that_has_waited_for_its_return_is_refused_or_pages(self):
+        self.start(with_join=False)
+        member_id = self.removed.member_id
+        self.removed.kill(signal.SIGSTOP)
+        wait_for('it is removed', lambda: self.staying.client('kapacitor', 'member', 'remove', member_id, check=False)[0] == 0, 30)
+        connection = self.removed.connect(60)
+        self.addCleanup(connection.close)
+        connection.request('POST', '/v2/alerts', json.dumps({'message': 'Down', 'alias': 'late'}))
+        self.removed.kill(signal.SIGCONT)
+        if connection.getresponse().status != 503:
+            wait_for('the alert is sent', lambda: any(d.event['id'] == 'opsgenie:late' for d in self.sink.all()))
 
     @soak_only
     def test_with_join_it_is_put_to_work_without_its_old_alerts(self):

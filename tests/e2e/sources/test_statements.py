@@ -144,6 +144,33 @@ class Absences(Scene):
         self.wait_until_quiet()
         self.assertEqual([self.list_levels('opsgenie:closed').count('CRITICAL'), self.list_levels('opsgenie:again').count('OK')], [1, 1])
 
+    def test_requests_that_have_waited_for_a_free_connection_leave_the_next_outage_alone(self):
+        cluster = self.enterContext(Cluster(BUILD, ('a', 'b')))
+        free, busy = self.members = cluster.members
+        busy.config.write_text(busy.config.read_text().replace('[http]\n', '[http]\n  max-connections = 20\n'))
+        cluster.start().join()
+        self.add_receiver('127.0.0.1')
+        held = [busy.connect(60) for _ in range(20)]
+        for connection in held:     # A request whose body is missing keeps its connection in use.
+            self.addCleanup(connection.close)
+            connection.request('POST', '/v2/alerts', headers={'Content-Length': '10'})
+        requests = [('/v2/alerts/closed/close', {}), ('/v2/alerts/acked/acknowledge', {}), ('/v2/alerts', {'message': 'Down', 'alias': 'over'}),
+                    ('/kapacitor/v1/alerts/take', {'alerts': [{'topic': 'alertmanager', 'id': 'opsgenie:acked'}], 'by': 'ann'})]
+        waiting = [busy.connect(60) for _ in requests]
+        for connection, (path, body) in zip(waiting, requests):
+            self.addCleanup(connection.close)
+            connection.request('POST', path, json.dumps(body))
+        time.sleep(3)       # The senders turn to another member.
+        for alias in 'closed', 'acked', 'over':
+            self.create(free, alias)
+        self.close(free, 'over')
+        self.expect_levels('opsgenie:over', 'CRITICAL', 'OK')
+        for connection in held:
+            connection.close()
+        self.assertEqual([connection.getresponse().status for connection in waiting], [202, 503, 202, 503])
+        self.wait_until_quiet()
+        self.assertEqual([self.list_levels(f'opsgenie:{alias}') for alias in ('closed', 'over')], [['CRITICAL'], ['CRITICAL', 'OK']])
+
     def test_a_single_server_that_is_killed_after_its_response_keeps_the_alert(self):
         server, = self.enterContext(Cluster(BUILD, ('a',))).start().members
         server.post('/alerts/topics/alertmanager/handlers', {'id': 'log', 'kind': 'log', 'options': {'path': str(server.folder / 'alerts.log')}})

@@ -17,6 +17,7 @@
 #include "api/console/alerts/alert_retire.h"
 #include "api/v1/resource.h"
 
+#include "api/v1/senders.h"
 #include "base/daemon/actor.h"
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/membership/cluster.h"
@@ -46,8 +47,8 @@ struct targets {
     struct kap_request *rq;
     /* The alerts as a silence lists them, with one entry for each topic of an alert. */
     json_t *entries;
-    /* Number of alerts. */
-    size_t nalerts;
+    /* Number of alerts, and of those that were left out because they have changed since the request arrived. */
+    size_t nalerts, nchanged;
     /* The latest time at which one of the alerts left OK. */
     int64_t open_ns;
     /* This is true if a person or a sender has raised at least one of the alerts. Such an alert loses its
@@ -81,6 +82,10 @@ static json_t *make_json_string(struct kap_str s)
 /* Adds an alert to the targets. For a command, also sends it and notes the alert for the audit. */
 static void add_target(struct targets *t, const struct kap_listed_alert *a)
 {
+    if (t->rq && kap_api_request_precedes(t->api, t->rq, &a->timestamps)) {
+        t->nchanged++;
+        return;
+    }
     if (t->send_command && !t->send_command(t, a))
         return;
     if (t->send_command)
@@ -236,6 +241,10 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
         good = add_named_alerts(t, s.listing, json_object_get(body, "alerts"), must_be_open);
     }
     alert_select_done(&s);
+    if (good && t->nalerts == 0 && t->nchanged) {
+        kap_reply_error(t->rq, 503, "the alerts have changed while this request was waiting");
+        return false;
+    }
     if (good && t->nalerts == 0 && must_be_open && !wants_no_data) {
         kap_reply_error(t->rq, 404,
                         t->send_command == send_escalate_command ? "none of these alerts has a further step"
@@ -600,22 +609,31 @@ static void handle_unacknowledge(void *ctx, struct kap_request *rq)
     json_decref(t.entries);
 }
 
-/* Sends a command for each target and responds with their number. The status is 202 if the leader has not executed the
- * commands in time. */
+/* Responds with the number of targets. The status is 202 if the leader has not executed their commands in time. */
+static void reply_after_commands(const struct targets *t)
+{
+    const bool is_done = kap_alerts_await_commands(t->api->alerts);
+    struct kap_error err;
+    struct kap_json j;
+    if (kap_alert_check_answers_count(t->api, &err) != KAP_OK) {
+        kap_reply_error(t->rq, 503, "%s", err.msg);
+        return;
+    }
+    kap_reply_json(t->rq, &j);
+    kap_json_object(&j);
+    kap_json_member_u64(&j, "alerts", t->nalerts);
+    kap_json_object_end(&j);
+    kap_reply_body(t->rq, is_done ? 200 : 202, NULL);
+}
+
+/* Sends a command for each target, and responds. */
 static void run_command(struct targets t)
 {
     json_t *body = read_body(t.rq);
     t.entries = json_array();
     t.by = get_requester(t.rq, body);
-    if (body && find_targets(&t, body, true)) {
-        const bool is_done = kap_alerts_await_commands(t.api->alerts);
-        struct kap_json j;
-        kap_reply_json(t.rq, &j);
-        kap_json_object(&j);
-        kap_json_member_u64(&j, "alerts", t.nalerts);
-        kap_json_object_end(&j);
-        kap_reply_body(t.rq, is_done ? 200 : 202, NULL);
-    }
+    if (body && find_targets(&t, body, true))
+        reply_after_commands(&t);
     json_decref(body);
     json_decref(t.entries);
 }

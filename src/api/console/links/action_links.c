@@ -262,7 +262,12 @@ static void end_alert(struct link_request *v, struct kap_str by)
     kap_log(KAP_LOG_INFO, "alert", "an alert was ended by a link", kap_kv_n("topic", a->row.topic),
             kap_kv_n("event", a->row.id), kap_kv_n("by", by), kap_kv_n("handler", all->receiver));
     const bool is_done = kap_alerts_await_commands(v->api->alerts);
+    struct kap_error err;
     (void)load_alerts(v);
+    if (kap_alert_check_answers_count(v->api, &err) != KAP_OK) {
+        reply_outcome(v, ACTION_END, by, 503, err.msg);
+        return;
+    }
     reply_outcome(v, ACTION_END, by, is_done ? 200 : 202,
                   is_done ? "Done: the alert has ended." : "The alert will end as soon as the cluster has a leader.");
 }
