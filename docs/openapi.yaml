@@ -409,7 +409,7 @@ paths:
               schema: {$ref: '#/components/schemas/OpsgenieResponse'}
         '404': {description: The action is not supported.}
         '422': {description: 'The body is invalid, or identifierType is tiny.'}
-        '503': {description: 'The member accepts no alerts, or the leader has not confirmed the request within 5 s.'}
+        '503': {description: 'The member accepts no alerts, the leader has not confirmed the request within 5 s, or the alert has changed while the request was waiting.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
     put:
@@ -2266,6 +2266,7 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+        '503': {description: 'The alerts have changed while the request was waiting, or the server was removed from its cluster.'}
   /kapacitor/v1/alerts/release:
     post:
       operationId: releaseAlerts
@@ -2292,6 +2293,7 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+        '503': {description: 'The alerts have changed while the request was waiting, or the server was removed from its cluster.'}
   /kapacitor/v1/alerts/end:
     post:
       operationId: endAlerts
@@ -2318,6 +2320,7 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+        '503': {description: 'The alerts have changed while the request was waiting, or the server was removed from its cluster.'}
   /kapacitor/v1/alerts/retire:
     get:
       operationId: listRetirements
@@ -2422,6 +2425,7 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+        '503': {description: 'The alerts have changed while the request was waiting, or the server was removed from its cluster.'}
   /kapacitor/v1/alerts/incidents:
     get:
       operationId: listIncidents
@@ -2631,6 +2635,7 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+        '503': {description: 'The alerts have changed while the request was waiting, or the server was removed from its cluster.'}
 
   /kapacitor/v1/alerts/heartbeats:
     get:
