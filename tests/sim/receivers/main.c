@@ -265,6 +265,14 @@ static void play_seed(uint64_t seed, struct site_options options)
     play_run(&r, options);
 }
 
+/* The clocks step by hours while an alert has ended, whose recovery is refused with the first seed. With the second,
+ * its page may still arrive. */
+TEST(a_step_ahead_loses_no_recovery)
+{
+    play_seed(194, (struct site_options){ .has_clock_steps = true });
+    play_seed(406, (struct site_options){ .has_clock_steps = true });
+}
+
 /* One side has sent the alert, and the other's recovery was refused. */
 TEST(a_recovery_that_was_refused_before_a_merge_is_sent_again)
 {

@@ -88,8 +88,6 @@ static void move_rows(struct kap_topics *ts, const struct kap_clock_step *step, 
 {
     struct kap_active_alert *o;
     for (size_t at = 0; (o = kap_table_next(&ts->table.by_alert, &at));) {
-        if (o->is_ended && o->nsources == 0)
-            continue;
         (void)move_row_times(o, kap_clock_step_get_shift(step, get_latest_row_time(o)));
         for (size_t i = 0; i < o->nsources; i++)
             move_expiry(ts, o, &o->sources[i], step);
@@ -103,6 +101,7 @@ static void move_local_times(struct kap_alert_table *table, int64_t by_ns)
 {
     void *closed_ns;
     (void)move_time(&table->inherited_until_ns, by_ns);
+    (void)move_time(&table->keeps_ended_until_ns, by_ns);
     (void)move_time(&table->absence.started_ns, by_ns);
     (void)move_time(&table->absence.from_ns, by_ns);
     if (!kap_absence_lasts(&table->absence))
@@ -134,6 +133,8 @@ int64_t kap_clock_steps_follow(struct kap_topics *ts, bool decides)
         kap_heartbeats_follow_step(ts, &step, &effects);
     }
     move_local_times(table, by_ns);
+    if (by_ns > 0)
+        table->keeps_ended_until_ns = wall_ns + KAP_MIN(by_ns, KAP_LISTED_ENDED_S * KAP_S);
     kap_unlock(&ts->lock);
     kap_effects_run(ts, &effects);
     return wall_ns;

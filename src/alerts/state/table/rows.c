@@ -172,7 +172,7 @@ static void add_to_ended(struct kap_alert_table *table, struct kap_active_alert 
 
 int64_t kap_rows_get_next_expiry(const struct kap_topics *ts)
 {
-    return ts->table.ended ? get_expiry(ts->table.ended) : INT64_MAX;
+    return ts->table.ended ? KAP_MAX(get_expiry(ts->table.ended), ts->table.keeps_ended_until_ns) : INT64_MAX;
 }
 
 /* Each member does this by its own clock, without an entry in the replicated log. That is harmless: these alerts are OK

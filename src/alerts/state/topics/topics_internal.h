@@ -149,6 +149,8 @@ struct kap_alert_table {
     /* The latest reading of the wall clock minus the monotonic clock (clock_steps.h), if there has been one. */
     int64_t clock_offset_ns;
     bool has_clock_offset;
+    /* After a step ahead, no ended alert expires before this wall-clock time, as it may still get a late result. */
+    int64_t keeps_ended_until_ns;
     /* Former destinations (struct kap_former_destination) by "HANDLER@ADDRESS". */
     struct kap_map *former_destinations;
     /* Cache of the steps (struct kap_steps) of on-call schedules, by their names. */
