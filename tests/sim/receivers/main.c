@@ -273,6 +273,12 @@ TEST(a_step_ahead_loses_no_recovery)
     play_seed(406, (struct site_options){ .has_clock_steps = true });
 }
 
+/* A member returns with the entry of an earlier episode while the present one waits for its group's message. */
+TEST(a_group_lists_an_alert_that_has_returned_during_a_restart)
+{
+    play_seed(539, (struct site_options){ .has_clock_steps = true });
+}
+
 /* One side has sent the alert, and the other's recovery was refused. */
 TEST(a_recovery_that_was_refused_before_a_merge_is_sent_again)
 {

@@ -114,12 +114,12 @@ static void reset_stale_page(struct kap_nflog_entry *entry)
         kap_nflog_note_stale_page(entry);
 }
 
-/* Records that an incident from an earlier episode may be closed. The side that has seen that episode end keeps no
- * record of its recovery. */
+/* Records that an incident from an earlier episode may be closed, or that its group has listed the recovery. The side
+ * that has seen that episode end keeps no record of its recovery. */
 static void doubt_earlier_incident(const struct kap_active_alert *alert, struct kap_nflog_entry *entry)
 {
-    if (entry->is_open && entry->destination.options && !kap_is_contact(kap_sym_str(entry->handler)) &&
-        entry->queued_ns < alert->timestamps.began_ns)
+    if (entry->is_open && (entry->destination.options || kap_nflog_is_grouped(alert, entry)) &&
+        !kap_is_contact(kap_sym_str(entry->handler)) && entry->queued_ns < alert->timestamps.began_ns)
         kap_nflog_note_unknown_level(entry);
 }
 
