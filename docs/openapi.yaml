@@ -15,6 +15,9 @@ info:
 
     Parameters of a query and members of a body that are not described are ignored, as in Kapacitor 1.5, except where a 400 is
     described for them.
+
+    A request that changes something may have the header Idempotency-Key, with any unique text. The same user can then repeat it
+    unchanged on any member, and it raises, escalates or hands over an alert, or creates a silence or an override, only once.
 servers:
 - {url: 'http://localhost:9092'}
 security:
@@ -669,6 +672,20 @@ paths:
       responses:
         '200': {description: The format of Prometheus., content: {application/json: {schema: {}}}}
         '400': {description: A parameter or the body is invalid.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    post:
+      operationId: amPostAlertsV1
+      tags: [alerts]
+      summary: The same as POST /api/v2/alerts, for clients of version 1 of Alertmanager's API.
+      requestBody:
+        required: true
+        content: {application/json: {schema: {type: array, items: {type: object}}}}
+      responses:
+        '200': {description: All alerts were accepted., content: {application/json: {schema: {type: object}}}}
+        '400': {description: 'Some alerts are invalid; the others were accepted.'}
+        '422': {description: An alert has no labels; no alert was accepted.}
+        '503': {description: 'The member takes no data, or the leader has not confirmed the alerts within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /api/v1/rules:
@@ -2707,8 +2724,8 @@ paths:
   /kapacitor/v1/alerts/ping/{heartbeat}:
     parameters:
     - {name: heartbeat, in: path, required: true, schema: {type: string}, description: Its name.}
-    - {name: state, in: query, schema: {type: string}, description: 'With the value fail, the ping does not count.'}
-    - {name: status, in: query, schema: {type: string}, description: 'With the value down, the ping does not count.'}
+    - {name: state, in: query, schema: {type: string}, description: 'A word for a success or a start (docs/reference/senders.md). Any other value reports a failure.'}
+    - {name: status, in: query, schema: {type: string}, description: 'The same as state.'}
     head:
       operationId: headPing
       tags: [alerts]
@@ -2730,7 +2747,7 @@ paths:
     post:
       operationId: postPing
       tags: [alerts]
-      summary: Ping a heartbeat. The body is ignored.
+      summary: Ping a heartbeat. A form may have state or status, and other bodies are ignored.
       responses:
         '204': {description: The leader has recorded the ping.}
         '404': {$ref: '#/components/responses/NotFound'}
@@ -5080,7 +5097,7 @@ components:
         message: {type: string}
         labels: {type: object, additionalProperties: {type: string}}
         match: {type: array, items: {type: string}, description: 'A posted alert that satisfies these matchers is a ping.'}
-        state: {type: string, enum: [waiting, ok, overdue], description: A heartbeat is waiting before its first ping.}
+        state: {type: string, enum: [waiting, ok, overdue, failed], description: 'A heartbeat is waiting before its first ping, and has failed if its last ping says so.'}
         pinged: {type: string, format: date-time, description: The time of the last ping.}
         due: {type: string, format: date-time, description: The time from which a ping is overdue.}
     RaiseCommand:

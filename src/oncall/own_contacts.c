@@ -305,7 +305,8 @@ enum kap_status kap_own_contacts_change(struct kap_oncall *o, struct kap_str id,
                                         const json_t *wanted, struct kap_error *err)
 {
     json_t *contacts = json_object_get(person, "contacts");
-    if (index == KAP_NEW_CONTACT) {
+    const bool is_new = index == KAP_NEW_CONTACT;
+    if (is_new) {
         index = json_array_size(contacts);
         json_array_append_new(contacts, json_object());
     } else if (index >= json_array_size(contacts)) {
@@ -321,6 +322,10 @@ enum kap_status kap_own_contacts_change(struct kap_oncall *o, struct kap_str id,
         KAP_TRY(edit_contact(o, json_array_get(contacts, index), wanted, err));
     else
         json_array_remove(contacts, index);
+    /* A request that is repeated after a lost response must not add the contact twice. */
+    for (size_t i = 0; is_new && i < index; i++)
+        if (json_equal(json_array_get(contacts, i), json_array_get(contacts, index)))
+            return KAP_OK;
     KAP_TRY(check_calendars(o, id, person, err));
     /* Whatever in the definition uses the host was checked when somebody else defined it, and is unchanged. */
     const enum kap_status st = kap_oncall_put(o, KAP_ONCALL_PERSON, person, KAP_HOST_FULL_ACCESS, NULL, err);

@@ -98,8 +98,8 @@ static enum kap_status store_overrides(struct kap_oncall *o, const json_t *overr
 }
 
 enum kap_status kap_oncall_change_shifts(struct kap_oncall *o, struct kap_str schedule, struct kap_str by,
-                                         const json_t *overrides, struct kap_arena *arena, struct kap_shift_change *ret,
-                                         struct kap_error *err)
+                                         const char *id, const json_t *overrides, struct kap_arena *arena,
+                                         struct kap_shift_change *ret, struct kap_error *err)
 {
     static const char *const known[] = { "person", "from", "to", "away", NULL };
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -114,6 +114,8 @@ enum kap_status kap_oncall_change_shifts(struct kap_oncall *o, struct kap_str sc
         if (kap_on_call_check_keys(one, known, err) != KAP_OK)
             return kap_wrap(err, "override %zu", i + 1);
         json_object_set_new(one, "schedule", json_stringn(schedule.p, schedule.n));
+        if (*id)
+            json_object_set_new(one, "id", json_sprintf("%s%s", id, i ? "-2" : ""));
         if (by.n)
             json_object_set_new(one, "by", json_stringn(by.p, by.n));
         kap_buf_adds(&text, i ? "; " : "");

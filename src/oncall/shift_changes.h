@@ -21,9 +21,10 @@ struct kap_shift_change {
 };
 
 /* Stores all overrides of the array, or none. Each is {"person", "from", "to", "away"}, and gets `schedule` and the
- * author `by`. The strings of `*ret` belong to `arena`. */
+ * author `by`. The strings of `*ret` belong to `arena`. The IDs of the overrides derive from `id`, or are new if that
+ * is empty. */
 enum kap_status kap_oncall_change_shifts(struct kap_oncall *o, struct kap_str schedule, struct kap_str by,
-                                         const json_t *overrides, struct kap_arena *arena, struct kap_shift_change *ret,
-                                         struct kap_error *err);
+                                         const char *id, const json_t *overrides, struct kap_arena *arena,
+                                         struct kap_shift_change *ret, struct kap_error *err);
 
 #endif

@@ -11,7 +11,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import ROOT, Cluster, Member, Sink, wait_equal, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
-from prometheus_site import Exporter, Prometheus  # noqa: E402
+from prometheus_site import Exporter, MockStore, Prometheus  # noqa: E402
 from twilio_service import Twilio  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -139,6 +139,24 @@ class Heartbeats(unittest.TestCase):
         proposal = re.search(r'add heartbeats/prometheus.yaml with (.*)', report)[1]
         member.client('kapacitor', 'apply', write_files(self.site, heartbeats__prometheus=proposal))
         self.assertEqual(member.get('/alerts/heartbeats/prometheus')['match'], ['alertname="Watchdog"'])
+
+    def test_a_rule_of_the_server_pings_while_it_is_evaluated(self):
+        responses = [[{'site': 'ams'}]]
+        store = MockStore(lambda *_: responses[-1])
+        self.addCleanup(store.close)
+        member, _ = self.start(('a', 'b'), f'[[prometheus]]\nurls = ["{store.url}"]\ninterval = "1s"\n')
+        write_files(self.site, rules__general='groups: [{name: g, rules: [{alert: Watchdog, expr: vector(1)}]}]',
+                    heartbeats__ams='{interval: 1h, topic: db, match: alertname=Watchdog site=ams}',
+                    heartbeats__fra='{interval: 1h, topic: db, match: alertname=Watchdog site=fra}')
+        member.client('kapacitor', 'apply', self.site)
+        first = wait_for('a ping', lambda: member.get('/alerts/heartbeats/ams').get('pinged'), 30)
+        wait_for('another ping', lambda: member.get('/alerts/heartbeats/ams')['pinged'] != first)
+        self.assertEqual(member.get('/alerts/heartbeats/fra')['state'], 'waiting')
+        responses.append((500, b'down'))
+        member.client('kapacitor', 'apply', write_files(self.site, heartbeats__ams='{interval: 3s, topic: db, match: alertname=Watchdog site=ams}'))
+        self.expect_levels('CRITICAL')
+        responses.pop()
+        self.expect_levels('CRITICAL', 'OK')
 
     def test_killing_prometheus_rings_the_phone_and_resolves_nothing(self):
         twilio, exporter = Twilio(), Exporter()

@@ -200,7 +200,8 @@ class OwnContacts(Team):
         self.assertEqual(self.get_contacts(), [make_phone(NEW, sender=NUMBER, call=True) | {'hours': '00:00-24:00', 'after': '1m'}] + self.contacts[1:])
         self.assertEqual([(c['contact'], c['success']) for c in self.call('POST', '/oncall/test/ann', user='ann')['contacts']], [('ann/twilio', True)])
         self.assertEqual((self.list_sent(), self.sink.all(), self.marker.exists()), ([('Call', NEW)], [], False))
-        self.call('POST', '/me/contacts', {'medium': 'mail', 'to': ' ann@example.org, a.m+x@example.org'}, 'ann')
+        for _ in 'attempt', 'repetition':
+            self.call('POST', '/me/contacts', {'medium': 'mail', 'to': ' ann@example.org, a.m+x@example.org'}, 'ann')
         self.assertEqual(self.get_contacts()[4], {'kind': 'smtp', 'options': {'to': ['ann@example.org', 'a.m+x@example.org']}})
         self.call('DELETE', '/me/contacts/5', user='ann')
         self.assertEqual(len(self.get_contacts()), 4)
@@ -242,7 +243,7 @@ class OwnContacts(Team):
         self.call('POST', '/oncall/people', {'id': 'eva', 'names': ['eva@example.org'], 'contacts': [make_phone(NEW)]})
         self.call('DELETE', '/me/contacts/1', None, 'eva@example.org', 400)
         for n in range(2, 18):
-            self.call('POST', '/me/contacts', {'medium': 'sms', 'to': NEW}, 'eva@example.org', 204 if n <= 16 else 400)
+            self.call('POST', '/me/contacts', {'medium': 'sms', 'to': f'+120255502{n:02}'}, 'eva@example.org', 204 if n <= 16 else 400)
 
     def test_the_address_by_which_a_calendar_names_a_person_stays(self):
         calendar = self.server.folder / 'db.ics'

@@ -6,6 +6,7 @@ sources += files(
     'alertmanager/alertmanager_silence_edit.c',
     'alertmanager/alertmanager_silences.c',
     'alertmanager/alertmanager_status.c',
+    'alertmanager/alertmanager_times.c',
     'influxdb/influxdb.c',
     'influxdb/query.c',
     'influxdb/write_influxdb.c',

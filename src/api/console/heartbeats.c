@@ -10,7 +10,8 @@
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 
-/* A ping's body is ignored. The limit is generous, because Alertmanager's webhook sends all its alerts there. */
+/* A ping's body counts only if it is a form. The limit is generous, because Alertmanager's webhook sends all its alerts
+ * there. */
 enum { DEFINITION_BYTES_MAX = 128 << 10, PING_BYTES_MAX = 1 << 20 };
 
 /* Adds the members "state", "pinged" and "due" to the heartbeat's JSON object. */
@@ -19,9 +20,10 @@ static void add_status(const struct kap_api *api, json_t *entry)
     struct kap_heartbeat_status status = { 0 };
     (void)kap_topics_get_heartbeat(api->topics, kap_json_get_str(entry, "id"), &status);
     json_object_set_new(entry, "state",
-                        json_string(status.is_overdue  ? "overdue"
-                                    : status.pinged_ns ? "ok"
-                                                       : "waiting"));
+                        json_string(status.has_failed   ? "failed"
+                                    : status.is_overdue ? "overdue"
+                                    : status.pinged_ns  ? "ok"
+                                                        : "waiting"));
     if (status.pinged_ns)
         kap_json_set_time(entry, "pinged", status.pinged_ns);
     if (status.due_ns)

@@ -26,6 +26,7 @@
 #include "api/console/handlers/handler_test.h"
 #include "api/console/own_contacts.h"
 #include "api/console/routes.h"
+#include "api/http/idempotency.h"
 
 /* The path segment of each kind of definition, indexed by enum kap_oncall_kind. */
 static const char *const kind_paths[KAP_ONCALL_KINDS] = { "people", "schedules", "overrides" };
@@ -190,6 +191,8 @@ static void define_from_body(void *ctx, struct kap_request *rq, enum kap_oncall_
         kap_reply_error(rq, 400, "invalid json: %s", err.msg);
         return;
     }
+    if (kind == KAP_ONCALL_OVERRIDE)
+        kap_request_set_derived_id(rq, json);
     store_definition(ctx, rq, kind, json);
     json_decref(json);
 }

@@ -5,6 +5,7 @@
 
 #include "api/console/handlers/handler_test.h"
 #include "api/console/routes.h"
+#include "api/http/idempotency.h"
 #include "api/v1/accounts/access.h"
 #include "api/v1/resource.h"
 #include "base/daemon/author.h"
@@ -94,7 +95,9 @@ static void change_shifts(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 400, "\"by\" is too long: at most %d bytes", KAP_AUTHOR_BYTES);
         return;
     }
-    if (kap_oncall_change_shifts(api->oncall, kap_json_get_str(body, "schedule"), kap_json_get_str(body, "by"),
+    kap_uuid id;
+    (void)kap_request_derive_id(rq, id);
+    if (kap_oncall_change_shifts(api->oncall, kap_json_get_str(body, "schedule"), kap_json_get_str(body, "by"), id,
                                  json_object_get(body, "overrides"), kap_request_arena(rq), &change, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;

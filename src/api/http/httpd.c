@@ -487,6 +487,8 @@ static enum MHD_Result send_response(struct kap_request *rq)
         st->server_errors++;
     else if (rq->status >= 400)
         st->client_errors++;
+    if (rq->on_response)
+        rq->on_response(rq->response_ctx, rq);
     if (kap_connections_are_crowded(rq->server->connections))
         kap_reply_header(rq, "Connection", "close");
     return kap_request_send_response(rq);

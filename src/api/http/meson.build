@@ -7,6 +7,7 @@ sources += files(
     'header_limit.c',
     'http_thread.c',
     'httpd.c',
+    'idempotency.c',
     'long_response.c',
     'origin.c',
     'request.c',

@@ -92,6 +92,9 @@ struct kap_request {
     void *data;
     /* The periodic callback from kap_request_watch(). */
     struct kap_http_watch watch;
+    /* The access check may set this callback, which gets the response before it is sent. */
+    void (*on_response)(void *ctx, const struct kap_request *rq);
+    void *response_ctx;
     /* The callback from kap_request_on_end(), or NULL, and its context. */
     void (*on_end)(void *ctx);
     void *end_ctx;

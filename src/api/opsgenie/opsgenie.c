@@ -340,8 +340,6 @@ static enum kap_status ping_heartbeat(struct call *call)
         return fail_unsupported(call);
     KAP_TRY(kap_api_check_senders_ready(call->api, &call->err));
     KAP_TRY(kap_api_submit_ping(call->api, call->rq, name, &call->err));
-    if (kap_api_is_failure_ping(call->rq))
-        call->warning = "the ping reports a failure, so it does not count";
     return kap_api_await_submitted(call->api, &call->err);
 }
 

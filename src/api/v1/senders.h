@@ -41,12 +41,11 @@ void kap_api_cut_posted(struct kap_request *rq, json_t *alert, enum kap_memory_p
  * alert in a topic that has many. */
 enum kap_status kap_api_admit_posted(const struct kap_api *api, struct kap_request *rq, const struct kap_event *ev,
                                      const json_t *labels, enum kap_memory_pressure pressure, struct kap_error *err);
-/* Returns whether a ping says that its job has failed, as the clients of Cronitor and Uptime Kuma do. The route must
- * list the parameters KAP_PING_PARAMETERS. */
-bool kap_api_is_failure_ping(const struct kap_request *rq);
+/* The parameters by which the clients of Cronitor and Uptime Kuma report the start, success or failure of a job. */
 #define KAP_PING_PARAMETERS "state status"
-/* Passes a ping to the leader, unless it reports a failure. Returns KAP_ENOTFOUND if no heartbeat has this name. */
-enum kap_status kap_api_submit_ping(const struct kap_api *api, const struct kap_request *rq, struct kap_str name,
+/* Passes a ping to the leader, as a success or a failure. One that reports a start is ignored. Returns KAP_ENOTFOUND if
+ * no heartbeat has this name. */
+enum kap_status kap_api_submit_ping(const struct kap_api *api, struct kap_request *rq, struct kap_str name,
                                     struct kap_error *err);
 /* Waits until the leader has executed what was submitted. Returns KAP_ESTATE if that takes more than five seconds. This
  * member then still passes it on when there is a leader. */

@@ -304,9 +304,9 @@ KIND(TEXTS_CUT, "TextsCut", "sender", CLUSTER, WARNING, 0, 0, 150,
      "End old alerts with `kapacitor alert end`, and make the sender use aliases and close its alerts.")
 KIND(ALERTS_REFUSED, "AlertsRefused", "sender", CLUSTER, CRITICAL, 0, 0, 150,
      "New alerts of {subject} [are/were] refused",
-     "The server uses 85 % of its memory, or has 100,000 open alerts. So it "
-     "[refuses](../reference/senders.md#limits) further alerts in topics that have many, and these page nobody.",
-     "End old alerts with `kapacitor alert end`, and make the sender use aliases and close its alerts.")
+     "The sender's alerts or pings have been refused for 30 s or more, or one has met a "
+     "[limit](../reference/senders.md#limits) of memory or open alerts. They page nobody.",
+     "Correct what the message names. At a limit, end old alerts with `kapacitor alert end`, and make the sender close its alerts.")
 
 /* The server process and its files. */
 KIND(SERVER_CRASHED, "ServerCrashed", "", MEMBER, ERROR, 0, 0, POLLED,
@@ -387,7 +387,7 @@ KIND(LOGIN_MISSING, "LoginMissing", "", MEMBER, CRITICAL, 0, VARIES, POLLED,
      "Give the program a [token](users.md#tokens).")
 KIND(STRANGER_REFUSED, "StrangerRefused", "", MEMBER, WARNING, 0, NEVER, POLLED,
      "{host} [refuses/refused] data from other machines",
-     "Another machine keeps sending points, alerts or pings without credentials, and has never been accepted.",
+     "A machine keeps sending points, alerts or pings without valid credentials, and has never been accepted.",
      "If the sender is yours, give it a [token](users.md#tokens).")
 KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, POLLED,
      "{host} [is/was] open to other machines",

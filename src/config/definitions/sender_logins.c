@@ -106,12 +106,12 @@ static void update_record(struct record *r, const struct kap_login_attempt *a)
     r->is_secret_wrong = a->result == KAP_LOGIN_RESULT_UNAUTHENTICATED;
 }
 
-void kap_sender_logins_record(struct kap_users *u, const struct kap_login_attempt *attempt)
+bool kap_sender_logins_record(struct kap_users *u, const struct kap_login_attempt *attempt)
 {
     char key[USERS_HEX_DIGITS + 1];
     if (attempt->purpose == KAP_PERMIT_NONE &&
         (attempt->result != KAP_LOGIN_RESULT_UNAUTHENTICATED || !attempt->is_token))
-        return;
+        return false;
     make_key(u, attempt, key);
     kap_lock(&u->lock);
     struct record *r = kap_map_get(u->sender_logins, kap_str(key));
@@ -120,6 +120,7 @@ void kap_sender_logins_record(struct kap_users *u, const struct kap_login_attemp
     if (r)
         update_record(r, attempt);
     kap_unlock(&u->lock);
+    return r != NULL;
 }
 
 /* --- Listing, with the lock held --- */

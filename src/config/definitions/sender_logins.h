@@ -24,7 +24,8 @@ struct kap_login_attempt {
     int64_t wall_ns;
 };
 
-void kap_sender_logins_record(struct kap_users *u, const struct kap_login_attempt *attempt);
+/* Records the attempt. Returns false if it is ignored, as it is if its secret is not known to have worked. */
+bool kap_sender_logins_record(struct kap_users *u, const struct kap_login_attempt *attempt);
 
 /* A sender whose latest request was refused. Its strings are NUL-terminated. */
 struct kap_locked_out_sender {

@@ -3,6 +3,7 @@ import base64
 import json
 import pathlib
 import sys
+import time
 import unittest
 import urllib.request
 
@@ -139,16 +140,81 @@ class Flaws(Site):
 
 
 class Pings(Site):
-    def test_a_ping_counts_with_any_method_unless_it_reports_a_failure(self):
+    def test_a_ping_counts_with_any_method_unless_it_reports_a_failure_or_a_start(self):
         self.start()
         for number, (path, status) in enumerate(((f'{API}/alerts/ping/NAME', 204), ('/v2/heartbeats/NAME/ping', 202))):
-            for method, query, counts in (('GET', 'state=fail', False), ('POST', 'msg=x&status=DOWN', False), ('HEAD', 'state=fail', False),
+            for method, query, counts in (('GET', 'state=fail', False), ('POST', 'msg=x&status=DOWN', False), ('HEAD', 'state=run', False),
                                           ('HEAD', '', True), ('GET', 'state=complete&host=a', True), ('POST', 'status=up&ping=', True)):
                 name = f'job-{number}-{method}-{counts}'
                 self.call('PUT', f'{API}/alerts/heartbeats/{name}', {'interval': '1h', 'topic': 'db'}, 200)
                 self.call(method, f'{path.replace("NAME", name)}?{query}', status=status)
-                self.assertEqual('pinged' in self.server.get(f'/alerts/heartbeats/{name}'), counts, (path, method, query))
+                self.assertEqual(self.server.get(f'/alerts/heartbeats/{name}')['state'] == 'ok', counts, (path, method, query))
             self.call('GET', path + '?state=fail', status=404)
+
+    def test_a_failure_alerts_at_once_until_a_success(self):
+        self.start(('a', 'b'))
+        self.call('PUT', f'{API}/alerts/heartbeats/job', {'interval': '8d', 'topic': 'db'}, 200)
+        other = self.cluster.members[1]
+        wait_for('the heartbeat is known', lambda: other.get('/alerts/heartbeats/job'))
+        def ping(query='', form=None):
+            urllib.request.urlopen(f'{other.url}{API}/alerts/ping/job?{query}', form).close()
+        def expect_levels(*levels):
+            wait_equal('the notifications', lambda: [d.event['level'] for d in self.sink.all()], list(levels))
+        for number, (query, form) in enumerate((('state=failed', None), ('', b'msg=a+b&status=down'), ('state=complete&status=17', None))):
+            ping()
+            ping(query, form)
+            ping('state=run')
+            expect_levels(*number * ('CRITICAL', 'OK'), 'CRITICAL')
+            self.assertEqual(self.server.get('/alerts/heartbeats/job')['state'], 'failed')
+        self.assertIn('got a ping with status=17', self.sink.all()[-1].event['details'])
+        ping('status=0')
+        expect_levels(*3 * ('CRITICAL', 'OK'))
+
+
+class OlderSenders(Site):
+    def test_the_times_that_alertmanager_accepts(self):
+        self.start()
+        times = {'2020-01-05T18:00:07.123456': '18:00:07.123', '2020-01-05 18:00:07': '18:00:07.000', '2020-01-05T18:01Z': '18:01:00.000',
+                 '2020-01-05T18:02': '18:02:00.000', '2020-01-05T18:00:07.123+0100': '17:00:07.123', '2020-01-05T8:00:07-01:00': '09:00:07.000',
+                 '2020-01-05': '00:00:00.000'}
+        self.call('POST', '/api/v2/alerts', [{'labels': {'alertname': text}, 'startsAt': text, 'endsAt': '2200' + text[4:]} for text in times], 200)
+        self.assertEqual({a['labels']['alertname']: (a['startsAt'], a['endsAt']) for a in self.call('GET', '/api/v2/alerts', status=200)},
+                         {text: (f'2020-01-05T{clock}Z', f'2200-01-05T{clock}Z') for text, clock in times.items()})
+        silence = {'matchers': [{'name': 'host', 'value': 'db1', 'isRegex': False}], 'createdBy': 'ann', 'comment': 'deploy'}
+        self.call('POST', '/api/v2/silences', {**silence, 'startsAt': '2020-01-05 18:00:00', 'endsAt': '2200-01-05T18:00'}, 200)
+        self.assertEqual([s['endsAt'] for s in self.call('GET', '/api/v2/silences', status=200)], ['2200-01-05T18:00:00.000Z'])
+        for text in '2020-01-05T18', '2020-01-05T18:00:00 CET', '2020-13-05', 'yesterday noon':
+            self.assertIn(text, self.call('POST', '/api/v2/alerts', [{'labels': {'alertname': 'Bad'}, 'startsAt': text}], 400))
+
+    def test_version_1_of_the_api(self):
+        self.start()
+        alert = {'labels': {'alertname': 'Old'}, 'annotations': {'summary': 'from Loki'}}
+        self.assertEqual(self.call('POST', '/api/v1/alerts', [alert], 200), {'status': 'success'})
+        wait_equal('the notification', lambda: [d.event['level'] for d in self.sink.all()], ['CRITICAL'])
+
+
+class Refusals(Site):
+    def test_a_sender_that_keeps_being_refused_is_named(self):
+        self.start()
+        def make_login(name):
+            return {'Authorization': 'Bearer ' + self.server.post('/tokens', {'name': name, 'permissions': ['post_alerts']})['token']}
+        script, prefix, flaky = map(make_login, ('script', 'prefix', 'flaky'))
+        good, bad = [{'labels': {'alertname': 'A'}}], [{'labels': {'alertname': 'A'}, 'startsAt': 'noon'}]
+        def send_all():
+            for path, body, headers, status in (
+                    ('/api/v2/alerts', bad, script, 400), ('/api/v2/alerts', good, {**script, 'User-Agent': 'Prometheus'}, 200),
+                    ('/alertmanager/api/v2/alerts', good, prefix, 403), (f'{API}/alerts/ping/typo', None, {}, 404),
+                    ('/api/v2/alerts', good, flaky, 200), ('/api/v2/alerts', bad, flaky, 400),
+                    ('/api/v2/alerts', good, {'Authorization': 'Bearer kap_' + 64 * '0'}, 401)):
+                self.assertEqual(self.server.request('POST', path, body, headers)[0], status, path)
+            time.sleep(1)
+            return {(p['name'], p['subject'].split('/')[-1]): str(p) for p in self.server.get('/cluster/status')['problem-list']}
+        self.assertEqual(send_all(), {})
+        wait_equal('the problems', lambda: sorted(send_all()), [('AlertsRefused', '127.0.0.1'), ('AlertsRefused', 'prefix'),
+                                                                ('AlertsRefused', 'script'), ('StrangerRefused', '')], 50)
+        problems = send_all()
+        for sender, text in ('127.0.0.1', 'there is no heartbeat'), ('prefix', 'no such route'), ('script', 'gets 400: startsAt'):
+            self.assertIn(text, problems['AlertsRefused', sender])
 
 
 class Logins(Site):

@@ -13,9 +13,11 @@ import { HeartbeatDialog } from './heartbeat_dialog'
 
 const REFRESH_MS = 5000 // Pings cause no live update.
 
+const isAlerting = (heartbeat: Heartbeat): boolean => heartbeat.state === 'overdue' || heartbeat.state === 'failed'
+
 function describeState(heartbeat: Heartbeat): string {
   const lastPing = heartbeat.pinged ? `last ping ${formatAge(heartbeat.pinged)} ago` : 'no ping yet'
-  if (heartbeat.state === 'overdue') return `Overdue: ${lastPing}`
+  if (isAlerting(heartbeat)) return `${heartbeat.state === 'failed' ? 'Failed' : 'Overdue'}: ${lastPing}`
   return `${heartbeat.state === 'ok' ? 'OK' : 'Waiting'}: ${lastPing}${heartbeat.due ? `, due ${formatTime(heartbeat.due)}` : ''}`
 }
 
@@ -25,7 +27,7 @@ function HeartbeatRow({ heartbeat }: { heartbeat: Heartbeat }) {
     <li class="section list-item">
       <b style={{ overflowWrap: 'anywhere' }}>{heartbeat.id}</b>
       <span class="grow">
-        {heartbeat.state === 'overdue' ? (
+        {isAlerting(heartbeat) ? (
           <a class="error-text" href={buildPath('alerts', heartbeat.topic, `heartbeat:${heartbeat.id}`)}>
             {state}
           </a>
@@ -48,8 +50,12 @@ export function HeartbeatsScreen() {
   const { query } = route.use()
   const response = useResponse<Responses['listHeartbeats']>('/alerts/heartbeats', 'alerts', REFRESH_MS)
   const all = response.value?.heartbeats
-  const overdue = all?.filter((heartbeat) => heartbeat.state === 'overdue') ?? []
-  const others = all?.filter((heartbeat) => heartbeat.state !== 'overdue') ?? []
+  const alerting = all?.filter(isAlerting) ?? []
+  const countState = (state: Heartbeat['state']) => {
+    const count = alerting.filter((heartbeat) => heartbeat.state === state).length
+    return count > 0 && `, ${formatNumber(count)} ${state}`
+  }
+  const others = all?.filter((heartbeat) => !isAlerting(heartbeat)) ?? []
   const editedName = query.get('edit') ?? undefined
   const closeDialog = () => navigate(withQuery({ new: '', edit: '' }), { replace: true })
   useTitle('Heartbeats')
@@ -59,7 +65,8 @@ export function HeartbeatsScreen() {
       <div class="screen-header">
         <h1>
           {all?.length ? pluralize(all.length, 'heartbeat') : 'Heartbeats'}
-          {overdue.length > 0 && `, ${formatNumber(overdue.length)} overdue`}
+          {countState('overdue')}
+          {countState('failed')}
         </h1>
         {mayChange() && <Button primary label="New heartbeat…" onClick={() => navigate(withQuery({ new: 'yes' }), { replace: true })} />}
       </div>
@@ -69,7 +76,7 @@ export function HeartbeatsScreen() {
         </EmptyState>
       )}
       <ul>
-        {[...overdue, ...others].map((heartbeat) => (
+        {[...alerting, ...others].map((heartbeat) => (
           <HeartbeatRow key={heartbeat.id} heartbeat={heartbeat} />
         ))}
       </ul>

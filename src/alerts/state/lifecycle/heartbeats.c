@@ -3,6 +3,7 @@
 
 #include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
+#include "alerts/state/lifecycle/evaluators.h"
 #include "alerts/state/table/clock_steps.h"
 #include "alerts/state/table/table_internal.h"
 #include "alerts/state/topics/recipients.h"
@@ -10,10 +11,11 @@
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
 
-/* The label `alertname` of the alerts, and the messages of the two kinds of rows in KAP_PINGS_TOPIC. All are stored. */
+/* The label `alertname` of the alerts, and the messages of the rows in KAP_PINGS_TOPIC. All are stored. */
 #define ALERT_NAME "HeartbeatOverdue"
 #define PINGED "pinged"
 #define DECLARED "declared"
+#define FAILED "failed: " /* The ping's report follows. */
 /* The time of the declaration has a row of its own, whose ID has this suffix. In one row it could overwrite a first
  * ping that is still on its way through the replicated log. */
 #define DECLARATION_SUFFIX ":declared"
@@ -151,21 +153,30 @@ static struct heartbeat read_heartbeat(struct kap_topics *ts, struct kap_str nam
     return h;
 }
 
-/* Returns whether the heartbeat has ever been pinged. */
+/* Returns whether the heartbeat has been pinged, and the last ping was a success. */
 static bool has_ping(const struct heartbeat *h, struct kap_arena *arena)
 {
     return kap_str_is(read_message(h->ts, KAP_STR(KAP_PINGS_TOPIC), h->name, arena), PINGED);
 }
 
-/* Returns the time from which a ping is overdue. If a user has ended the alert, another interval has to pass. A job
- * whose ping fell due while the server was down gets some time to ping again. */
+/* Returns the report of the heartbeat's last ping if that was a failure, and otherwise an empty string. */
+static struct kap_str read_failure(struct kap_topics *ts, struct kap_str name, struct kap_arena *arena)
+{
+    const struct kap_str message = read_message(ts, KAP_STR(KAP_PINGS_TOPIC), name, arena), prefix = KAP_STR(FAILED);
+    return kap_str_has_prefix(message, prefix) ? kap_strn(message.p + prefix.n, message.n - prefix.n) : KAP_STR("");
+}
+
+/* Returns the time from which the alert is due, which after a failure is the time of that ping. If a user has ended the
+ * alert, another interval has to pass. A job whose ping fell due while the server was down gets some time to ping
+ * again. */
 static int64_t get_due_time(const struct heartbeat *h, int64_t wall_ns, struct kap_arena *arena)
 {
     const struct kap_state *ended = h->alert ? NULL : find_state(h->ts, h->to.topics[0], h->alert_id);
+    const int64_t allowed_ns = read_failure(h->ts, h->name, arena).n ? 0 : h->rule->interval_ns;
     const bool was_ended_by_user =
-        ended && ended->time_ns > h->last_ns + h->rule->interval_ns && ended->time_ns <= wall_ns &&
+        ended && ended->time_ns > h->last_ns + allowed_ns && ended->time_ns <= wall_ns &&
         kap_labels_find_ending_user(h->alert_id, read_message(h->ts, h->to.topics[0], h->alert_id, arena)).n;
-    const int64_t due_ns = (was_ended_by_user ? ended->time_ns : h->last_ns) + h->rule->interval_ns;
+    const int64_t due_ns = was_ended_by_user ? ended->time_ns + h->rule->interval_ns : h->last_ns + allowed_ns;
     const int64_t started_ns = h->ts->table.absence.started_ns;
     return !h->alert && due_ns <= started_ns && started_ns <= wall_ns
                ? started_ns + KAP_MIN(h->rule->interval_ns, KAP_REPOST_GRACE_NS)
@@ -179,10 +190,12 @@ bool kap_heartbeats_refute_alert(struct kap_topics *ts, const struct kap_event *
     if (!kap_str_has_prefix(overdue->id, prefix))
         return false;
     const struct kap_str name = kap_strn(overdue->id.p + prefix.n, overdue->id.n - prefix.n);
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     kap_lock(&ts->lock);
     const struct kap_heartbeat_rule *rule = find_rule(ts, name);
     const struct kap_state *ping = rule ? find_state(ts, KAP_STR(KAP_PINGS_TOPIC), name) : NULL;
-    const bool is_refuted = ping && ping->time_ns + rule->interval_ns > overdue->time_ns - overdue->duration_ns;
+    const bool is_refuted = ping && !read_failure(ts, name, arena).n &&
+                            ping->time_ns + rule->interval_ns > overdue->time_ns - overdue->duration_ns;
     kap_unlock(&ts->lock);
     return is_refuted;
 }
@@ -194,8 +207,10 @@ bool kap_topics_get_heartbeat(struct kap_topics *ts, struct kap_str name, struct
     const struct kap_heartbeat_rule *rule = find_rule(ts, name);
     if (rule) {
         const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
+        const bool has_failed = read_failure(ts, name, arena).n > 0;
         *ret = (struct kap_heartbeat_status){
-            .pinged_ns = has_ping(&h, arena) ? h.last_ns : 0,
+            .has_failed = has_failed,
+            .pinged_ns = has_failed || has_ping(&h, arena) ? h.last_ns : 0,
             .due_ns = h.last_ns ? get_due_time(&h, kap_clock_wall(ts->opts.clock), arena) : 0,
             .is_overdue = h.alert != NULL,
         };
@@ -233,7 +248,7 @@ static void raise_event(const struct kap_open_ended_alert *alert, struct kap_str
     kap_effects_add(effects, KAP_EFFECT_RAISE, (struct kap_row_name){ ev->topic, ev->id })->ev = ev;
 }
 
-/* Sets a row in KAP_PINGS_TOPIC. `message` is PINGED or DECLARED. */
+/* Sets a row in KAP_PINGS_TOPIC. `message` is PINGED or DECLARED, or begins with FAILED. */
 static void set_last_time(struct kap_str id, const char *message, int64_t time_ns, struct kap_effects *effects)
 {
     const struct kap_open_ended_alert row = { .origin = KAP_ORIGIN_HEARTBEAT,
@@ -247,9 +262,26 @@ static void set_last_time(struct kap_str id, const char *message, int64_t time_n
     raise_event(&row, id, KAP_LEVEL_OK, effects);
 }
 
-/* Opens the heartbeat's alert in one of its topics, or raises its level there, unless it has that level already. */
-static void raise_alert(const struct heartbeat *h, struct kap_str topic, int64_t due_ns, int64_t wall_ns,
-                        struct kap_arena *arena, struct kap_effects *effects)
+/* Appends the description of the heartbeat's alert. `failure` is the report of the last ping, or empty. */
+static void describe_alert(const struct heartbeat *h, struct kap_str failure, struct kap_arena *arena,
+                           struct kap_buf *out)
+{
+    kap_buf_addf(out, "The heartbeat %.*s ", KAP_STR_ARG(h->name));
+    if (failure.n) {
+        kap_buf_addf(out, "got a ping with %.*s on ", KAP_STR_ARG(failure));
+    } else {
+        kap_buf_adds(out, "expects a ping within ");
+        kap_duration_format_influx(out, h->rule->interval_ns);
+        kap_buf_adds(out, has_ping(h, arena) ? ". The last one came on " : ". None has come since it was declared on ");
+    }
+    kap_local_format(out, h->last_ns, KAP_STR("Mon 2 Jan 15:04 MST"));
+    kap_buf_addc(out, '.');
+}
+
+/* Opens the heartbeat's alert in one of its topics, or raises its level there, unless it has that level already.
+ * `failure` is the report of the last ping, or empty. */
+static void raise_alert(const struct heartbeat *h, struct kap_str topic, struct kap_str failure, int64_t due_ns,
+                        int64_t wall_ns, struct kap_arena *arena, struct kap_effects *effects)
 {
     const struct kap_active_alert *row = find_open_alert(h, topic);
     if (row && row->level >= h->rule->level)
@@ -257,11 +289,7 @@ static void raise_alert(const struct heartbeat *h, struct kap_str topic, int64_t
     KAP_AUTO_BUF struct kap_buf facts = { 0 };
     json_auto_t *labels = json_copy(h->rule->labels);
     json_object_set_new(labels, "heartbeat", kap_json_tree_str(h->name));
-    kap_buf_addf(&facts, "The heartbeat %.*s expects a ping within ", KAP_STR_ARG(h->name));
-    kap_duration_format_influx(&facts, h->rule->interval_ns);
-    kap_buf_adds(&facts, has_ping(h, arena) ? ". The last one came on " : ". None has come since it was declared on ");
-    kap_local_format(&facts, h->last_ns, KAP_STR("Mon 2 Jan 15:04 MST"));
-    kap_buf_addc(&facts, '.');
+    describe_alert(h, failure, arena, &facts);
     const struct kap_open_ended_alert alert = {
         .origin = KAP_ORIGIN_HEARTBEAT,
         .topic = topic,
@@ -270,9 +298,9 @@ static void raise_alert(const struct heartbeat *h, struct kap_str topic, int64_t
         .level = h->rule->level,
         .time_ns = wall_ns,
         .since_ns = h->alert ? h->alert->open_ns : due_ns,
-        .summary = h->rule->message.n
-                       ? h->rule->message
-                       : kap_str(kap_arena_printf(arena, "The heartbeat %.*s is overdue", KAP_STR_ARG(h->name))),
+        .summary = h->rule->message.n ? h->rule->message
+                                      : kap_str(kap_arena_printf(arena, "The heartbeat %.*s %s", KAP_STR_ARG(h->name),
+                                                                 failure.n ? "reports a failure" : "is overdue")),
         .description = kap_buf_str(&facts),
         .labels = labels,
     };
@@ -315,24 +343,99 @@ void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_
     const struct kap_heartbeat_rule *rule = find_rule(ts, name);
     time_ns = KAP_MIN(time_ns, wall_ns);
     /* A ping that has waited at another member may be older than the recorded one. */
-    if (!last || last->time_ns < time_ns ||
+    if (last && last->time_ns > time_ns && read_failure(ts, name, arena).n)
+        return;
+    if (!last || last->time_ns < time_ns || read_failure(ts, name, arena).n ||
         kap_str_is(read_message(ts, KAP_STR(KAP_PINGS_TOPIC), name, arena), DECLARED))
         set_last_time(name, PINGED, time_ns, effects);
     if (rule && wall_ns < time_ns + rule->interval_ns)
         end_alert(ts, kap_open_ended_make_id(KAP_ORIGIN_HEARTBEAT, name, arena), NULL, "", effects);
 }
 
-void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, struct kap_effects *effects)
+/* The alert is raised here and not by the next check, because a success may follow before that. */
+void kap_heartbeats_note_failure(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_str report,
+                                 struct kap_effects *effects)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    const struct kap_state *last = find_state(ts, KAP_STR(KAP_PINGS_TOPIC), name);
+    const struct kap_heartbeat_rule *rule = find_rule(ts, name);
+    /* Times are compared only for a ping that has waited. Otherwise a member with a slow clock would lose failures. */
+    const bool has_waited = kap_absence_has_delayed(ts, time_ns);
+    if (has_waited && last && last->time_ns > time_ns)
+        return;
+    time_ns = has_waited ? KAP_MIN(time_ns, wall_ns) : KAP_MIN(KAP_MAX(time_ns, last ? last->time_ns + 1 : 0), wall_ns);
+    set_last_time(name, kap_arena_printf(arena, FAILED "%.*s", KAP_STR_ARG(report)), time_ns, effects);
+    if (!rule)
+        return;
+    struct heartbeat h = read_heartbeat(ts, name, rule, arena);
+    h.last_ns = time_ns;
+    for (size_t i = 0; i < h.to.n; i++)
+        raise_alert(&h, h.to.topics[i], report, wall_ns, wall_ns, arena, effects);
+}
+
+/* Pings each heartbeat whose `match` accepts the event. `stated_ns` is the time of the post or of the evaluation. */
+static void ping_matching(struct kap_topics *ts, const struct kap_event *ev, int64_t stated_ns,
+                          struct kap_effects *effects)
 {
     struct kap_str name;
     void *value;
     /* A sender may date its post itself, so that time counts only if the post has waited at an absent member. */
-    const int64_t time_ns = kap_absence_has_delayed(ts, ev->time_ns) ? ev->time_ns : kap_clock_wall(ts->opts.clock);
+    const int64_t time_ns = kap_absence_has_delayed(ts, stated_ns) ? stated_ns : kap_clock_wall(ts->opts.clock);
     for (size_t i = 0; ev->level != KAP_LEVEL_OK && kap_map_next(ts->table.heartbeats, &i, &name, &value);) {
         const struct kap_heartbeat_rule *rule = value;
         if (rule->match.n && kap_matcher_list_matches(&rule->match, ev))
             kap_heartbeats_note_ping(ts, name, time_ns, effects);
     }
+}
+
+void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, struct kap_effects *effects)
+{
+    ping_matching(ts, ev, ev->time_ns, effects);
+}
+
+/* Returns whether the `match` of any heartbeat may accept an alert with this name. Other rules cause no search. */
+static bool is_alertname_watched(const struct kap_topics *ts, struct kap_str alertname)
+{
+    void *value;
+    for (size_t i = 0; kap_map_next(ts->table.heartbeats, &i, NULL, &value);) {
+        const struct kap_matcher_list *match = &((const struct kap_heartbeat_rule *)value)->match;
+        bool may_match = match->n > 0;
+        for (size_t k = 0; k < match->n && may_match; k++)
+            may_match = !kap_str_is(match->v[k].name, "alertname") ||
+                        kap_matcher_matches_value(&match->v[k], alertname);
+        if (may_match)
+            return true;
+    }
+    return false;
+}
+
+/* The context of ping_for_alert(). */
+struct evaluation {
+    struct kap_topics *ts;
+    int64_t time_ns;
+    struct kap_effects *effects;
+};
+
+static void ping_for_alert(void *ctx, const struct kap_event *ev, bool is_own)
+{
+    const struct evaluation *e = ctx;
+    if (!is_own)
+        return;
+    kap_lock(&e->ts->lock);
+    ping_matching(e->ts, ev, e->time_ns, e->effects);
+    kap_unlock(&e->ts->lock);
+}
+
+void kap_heartbeats_note_evaluation(struct kap_topics *ts, const struct kap_firing_rule *rule,
+                                    struct kap_effects *effects)
+{
+    if (!is_alertname_watched(ts, rule->alertname))
+        return;
+    kap_unlock(&ts->lock);
+    kap_topics_visit_open_alerts(ts, rule->task, rule->alertname, ping_for_alert,
+                                 &(struct evaluation){ ts, rule->time_ns, effects });
+    kap_lock(&ts->lock);
 }
 
 /* --- The periodic check --- */
@@ -363,15 +466,19 @@ static int64_t check_heartbeat(const struct heartbeat *h, int64_t wall_ns, struc
                                struct kap_effects *effects)
 {
     end_alert(h->ts, h->alert_id, &h->to, "its heartbeat has another topic now", effects);
+    const struct kap_str failure = read_failure(h->ts, h->name, arena);
     /* A time in the future stems from a wrong clock, and would delay the alert. */
     if (h->last_ns == 0 || h->last_ns > wall_ns + CHECK_NS) {
-        set_last_time(h->last_id, has_ping(h, arena) && !h->alert ? PINGED : DECLARED, wall_ns, effects);
+        const char *message = failure.n ? kap_arena_printf(arena, FAILED "%.*s", KAP_STR_ARG(failure))
+                              : has_ping(h, arena) && !h->alert ? PINGED
+                                                                : DECLARED;
+        set_last_time(h->last_id, message, wall_ns, effects);
         return wall_ns + h->rule->interval_ns;
     }
     const int64_t due_ns = get_due_time(h, wall_ns, arena);
     if (wall_ns >= due_ns) {
         for (size_t i = 0; i < h->to.n; i++)
-            raise_alert(h, h->to.topics[i], due_ns, wall_ns, arena, effects);
+            raise_alert(h, h->to.topics[i], failure, due_ns, wall_ns, arena, effects);
         return INT64_MAX;
     }
     /* The other side of a partition has received a ping, or the interval was made longer. */

@@ -1,6 +1,7 @@
 /* Watches the heartbeats that users have declared. A job, or a Prometheus, *pings* its heartbeat regularly. When a ping
  * is overdue, the leader raises an open-ended alert (alerts/state/events/posted_event.h), and the next ping resolves
- * it. This is unrelated to the heartbeat that the server itself sends (server/monitor/heartbeat.h).
+ * it. A ping may also report a failure, which raises that alert at once. This is unrelated to the heartbeat that the
+ * server itself sends (server/monitor/heartbeat.h).
  *
  * The time of the last ping is an ordinary row of the alert table, with the level OK, in the unlisted topic
  * KAP_PINGS_TOPIC. So it is replicated, stored and merged after a partition like any row. When the leader first sees a
@@ -30,7 +31,8 @@ struct kap_heartbeat_rule {
     enum kap_level level;
     /* Further labels of the alert, as a JSON object of strings. The rule owns the reference. */
     json_t *labels;
-    /* Each post of a firing alert that satisfies all of these matchers is a ping. If there are none, no post is. */
+    /* If a firing alert satisfies all of these matchers, each post of it is a ping, and so is each evaluation of its
+     * Prometheus rule. Without matchers no alert counts. */
     struct kap_matcher_list match;
 };
 
@@ -53,12 +55,25 @@ struct kap_heartbeat_status {
     int64_t due_ns;
     /* The heartbeat's alert is open. */
     bool is_overdue;
+    /* The last ping has reported a failure. */
+    bool has_failed;
 };
 
 /* Gets the status of a heartbeat. Returns false if there is no heartbeat with this name. */
 bool kap_topics_get_heartbeat(struct kap_topics *ts, struct kap_str name, struct kap_heartbeat_status *ret);
 /* Appends the command that calls kap_heartbeats_note_ping() on the leader. */
 void kap_command_ping(struct kap_str name, int64_t time_ns, struct kap_buf *out);
+/* Appends the command that calls kap_heartbeats_note_failure() on the leader. */
+void kap_command_failed_ping(struct kap_str name, int64_t time_ns, struct kap_str report, struct kap_buf *out);
+
+/* A successful evaluation of a Prometheus rule that has firing alerts. */
+struct kap_firing_rule {
+    struct kap_str task, alertname;
+    int64_t time_ns;
+};
+
+/* Appends the command that calls kap_heartbeats_note_evaluation() on the leader. */
+void kap_command_firing_rule(const struct kap_firing_rule *rule, struct kap_buf *out);
 
 /* --- For the thread of the table's driver --- */
 
@@ -71,6 +86,13 @@ bool kap_heartbeats_refute_alert(struct kap_topics *ts, const struct kap_event *
 /* Records a ping that a member has received at `time_ns`, and resolves the heartbeat's alert. This and the remaining
  * functions need the lock. */
 void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_effects *effects);
+/* Records a ping that reports a failure, and raises the heartbeat's alert. `report` is like "state=fail". */
+void kap_heartbeats_note_failure(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_str report,
+                                 struct kap_effects *effects);
+/* Records a ping for each heartbeat whose `match` accepts an open alert of the rule. It releases the lock for a while.
+ */
+void kap_heartbeats_note_evaluation(struct kap_topics *ts, const struct kap_firing_rule *rule,
+                                    struct kap_effects *effects);
 /* Records a ping for each heartbeat whose `match` accepts the posted event. */
 void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, struct kap_effects *effects);
 /* Moves the time from which each heartbeat's interval counts by a step of the clock (clock_steps.h), on the leader. */

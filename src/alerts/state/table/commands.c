@@ -8,6 +8,7 @@
  * notification log. */
 #include "alerts/state/table/table_internal.h"
 
+#include "alerts/state/escalation/action_records.h"
 #include "alerts/state/escalation/contacts.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/group_event.h"
@@ -42,6 +43,8 @@ enum command {
     CLOSE = 30,
     PING,
     WAITED_CLOSE,
+    FAILED_PING = 36,
+    FIRING_RULE,
     ANNOTATE = 40,
     FORWARD,
     MAY_HAVE_ARRIVED,
@@ -455,14 +458,23 @@ void kap_command_escalate(struct kap_str id, const struct kap_listed_escalation 
     kap_add_u64(out, from->step);
 }
 
+void kap_command_add_action(struct kap_str action, struct kap_buf *escalate)
+{
+    kap_add_str(escalate, action);
+}
+
 static void execute_escalate(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_active_alert *o = get_row(ts, r);
     const struct kap_str schedule = kap_get_bytes(r, "schedule");
     const uint64_t round = kap_get_u64(r, "round"), step = kap_get_u64(r, "step");
+    const struct kap_str action = r->in.n ? kap_get_bytes(r, "action") : KAP_STR("");
     struct kap_escalation *e = o && !r->bad ? kap_escalation_find(o, schedule) : NULL;
-    if (e && e->round == round && e->step == step && kap_escalation_advance(ts, o, e, kap_clock_wall(ts->opts.clock)))
-        kap_effects_add_change(ts, effects, o);
+    if (!e || e->round != round || e->step != step || kap_action_is_recorded(ts, action) ||
+        !kap_escalation_advance(ts, o, e, kap_clock_wall(ts->opts.clock)))
+        return;
+    kap_effects_add_change(ts, effects, o);
+    kap_action_record(ts, action, effects);
 }
 
 /* --- Calls that nobody has answered --- */
@@ -753,6 +765,40 @@ static void execute_ping(struct kap_topics *ts, struct kap_reader *r, struct kap
         kap_heartbeats_note_ping(ts, name, time_ns, effects);
 }
 
+void kap_command_failed_ping(struct kap_str name, int64_t time_ns, struct kap_str report, struct kap_buf *out)
+{
+    kap_add_u64(out, FAILED_PING);
+    kap_add_str(out, name);
+    add_time(out, time_ns);
+    kap_add_str(out, report);
+}
+
+static void execute_failed_ping(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    const struct kap_str name = kap_get_bytes(r, "heartbeat");
+    const int64_t time_ns = get_wall_time(r);
+    const struct kap_str report = kap_get_bytes(r, "report");
+    if (!r->bad && report.n)
+        kap_heartbeats_note_failure(ts, name, time_ns, report, effects);
+}
+
+void kap_command_firing_rule(const struct kap_firing_rule *rule, struct kap_buf *out)
+{
+    kap_add_u64(out, FIRING_RULE);
+    kap_add_str(out, rule->task);
+    kap_add_str(out, rule->alertname);
+    add_time(out, rule->time_ns);
+}
+
+static void execute_firing_rule(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    struct kap_firing_rule rule = { .task = kap_get_bytes(r, "task") };
+    rule.alertname = kap_get_bytes(r, "name");
+    rule.time_ns = get_wall_time(r);
+    if (!r->bad)
+        kap_heartbeats_note_evaluation(ts, &rule, effects);
+}
+
 void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
 {
     static void (*const functions[])(struct kap_topics * ts, struct kap_reader * r, struct kap_effects * effects) = {
@@ -768,6 +814,8 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [CLOSE] = execute_close,
         [WAITED_CLOSE] = execute_waited_close,
         [PING] = execute_ping,
+        [FAILED_PING] = execute_failed_ping,
+        [FIRING_RULE] = execute_firing_rule,
         [ANNOTATE] = execute_annotate,
         [REPLAYED] = execute_replayed,
         [SET_THREAD] = execute_set_thread,

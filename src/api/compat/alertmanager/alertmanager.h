@@ -23,6 +23,10 @@ void kap_alertmanager_refuse_invalid(struct kap_request *rq, int status, int cod
 /* Writes a JSON member with a time in Alertmanager's format, RFC 3339 with milliseconds. */
 void kap_alertmanager_write_time(struct kap_json *j, const char *key, int64_t time_ns);
 
+/* Rewrites the member `key` in RFC 3339 if it is a time in one of the other forms that Alertmanager accepts. These may
+ * lack the zone, the seconds or the whole time of day, and the colon in the zone. A time without a zone is UTC. */
+void kap_alertmanager_complete_time(json_t *object, const char *key);
+
 /* Alertmanager's clients expect an end time, which an open alert does not have. It is therefore shown as this far in
  * the future. */
 #define ALERT_ENDS_AHEAD_NS INT64_C(300000000000)

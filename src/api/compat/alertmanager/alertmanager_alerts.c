@@ -1,5 +1,7 @@
 /* Implements POST /api/v2/alerts, which receives alerts from Prometheus, Loki, Grafana, amtool and other clients of an
- * Alertmanager. Each alert becomes an event, and is sent as a command to the leader, which applies it to the alert
+ * Alertmanager. Older clients post the same list to /api/v1/alerts.
+ *
+ * Each alert becomes an event, and is sent as a command to the leader, which applies it to the alert
  * table. Its label "alertname" becomes the event's name, the other labels its tags, and the annotations its fields.
  *
  * The event goes to the topic that the label "topic" names, or else to the default topic KAP_POSTED_TOPIC;
@@ -65,6 +67,9 @@ static enum kap_status read_times(json_t *alert, int64_t now_ns, int64_t timeout
                                   struct kap_error *err)
 {
     int64_t starts_ns = 0;
+    kap_alertmanager_complete_time(alert, "startsAt");
+    kap_alertmanager_complete_time(alert, "endsAt");
+    kap_alertmanager_complete_time(alert, "updatedAt");
     KAP_TRY(read_time(alert, "startsAt", &starts_ns, err));
     KAP_TRY(read_time(alert, "endsAt", &ret->ends_ns, err));
     KAP_TRY(read_time(alert, "updatedAt", &now_ns, err));
@@ -276,6 +281,17 @@ void kap_api_post_alerts(const struct kap_api *api, json_t *alerts)
     submit_alerts(api, &(struct admission){ 0 }, alerts, 0, &errors);
 }
 
+/* Responds to a successful post. Only version 1 of the API has a body. */
+static void reply_success(struct kap_request *rq)
+{
+    if (kap_str_is(kap_request_path(rq), "/api/v1/alerts")) {
+        kap_buf_adds(kap_request_out(rq), "{\"status\":\"success\"}");
+        kap_reply_body(rq, 200, NULL);
+    } else {
+        kap_reply(rq, 200);
+    }
+}
+
 /* Submits the alerts, waits for the leader's confirmation, and responds. */
 static void submit_and_respond(const struct kap_api *api, struct kap_request *rq, json_t *alerts)
 {
@@ -287,7 +303,7 @@ static void submit_and_respond(const struct kap_api *api, struct kap_request *rq
     else if (errors.n)
         kap_alertmanager_refuse(rq, limits.nrefused ? 429 : 400, errors.p); /* The other alerts were accepted. */
     else
-        kap_reply(rq, 200);
+        reply_success(rq);
 }
 
 static void post_alerts(void *ctx, struct kap_request *rq)
@@ -318,5 +334,6 @@ static void post_alerts(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_alertmanager_alerts[] = {
     { "POST", "//api/v2/alerts", post_alerts, KAP_FOR_API | KAP_FOR_SENDERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 0 },
+    { "POST", "//api/v1/alerts", post_alerts, KAP_FOR_API | KAP_FOR_SENDERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

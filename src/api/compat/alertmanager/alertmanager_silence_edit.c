@@ -10,6 +10,7 @@
 #include "base/memory/mem.h"
 #include "config/definitions/silences.h"
 #include "api/compat/routes.h"
+#include "api/http/idempotency.h"
 
 #include <jansson.h>
 
@@ -147,6 +148,8 @@ static json_t *translate_silence(const json_t *given)
     json_t *silence = json_object();
     for (size_t i = 0; i < KAP_COUNT(members); i++)
         json_object_set(silence, members[i].ours, json_object_get(given, members[i].theirs));
+    kap_alertmanager_complete_time(silence, "starts");
+    kap_alertmanager_complete_time(silence, "expires");
     return silence;
 }
 
@@ -220,6 +223,7 @@ static void create_silence(void *ctx, struct kap_request *rq)
     struct kap_str id = kap_strn(json_string_value(replaced), json_string_length(replaced));
     struct existing_silence k = find_silence(api, id, kap_clock_wall(api->clock));
     json_t *given = translate_silence(posted);
+    kap_request_set_derived_id(rq, given);
     kap_api_set_author(rq, given, "author", kap_str_is(kap_json_get_str(k.json, "kind"), "on-it"));
     if (id.n && !k.json) {
         kap_alertmanager_refuse(rq, 404, "silence not found");

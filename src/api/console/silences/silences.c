@@ -14,6 +14,7 @@
 #include "base/memory/mem.h"
 #include "config/definitions/silences.h"
 #include "api/console/routes.h"
+#include "api/http/idempotency.h"
 
 /* --- Listing --- */
 
@@ -118,6 +119,7 @@ static void store_and_reply(const struct kap_api *api, struct kap_request *rq, j
     struct kap_silence s;
     struct kap_error err;
     kap_api_set_author(rq, json, "author", kap_str_is(kap_json_get_str(json, "kind"), "on-it"));
+    kap_request_set_derived_id(rq, json);
     const enum kap_status status = make_silence(api, json, kap_request_arena(rq), &s, &err);
     if (status != KAP_OK) {
         kap_reply_failure(rq, status, &err);

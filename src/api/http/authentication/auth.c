@@ -362,6 +362,7 @@ static bool admit_as_guest(struct kap_auth *a, struct kap_request *rq)
     kap_request_set_user(rq, c.user.name, c.user.admin, &(struct kap_login){ .permissions = c.user.permissions });
     if (!c.user.admin && !(kap_request_flags(rq) & (KAP_FOR_ANYBODY | KAP_FOR_USERS)))
         kap_guests_record(a->guests, rq, true, kap_clock_wall(a->clock));
+    kap_guests_watch_response(a->guests, rq);
     return true;
 }
 
@@ -407,14 +408,15 @@ static enum kap_access refuse_credentials(struct kap_request *rq, const char *wh
 }
 
 /* Records the result of a request with a token or a password, by which the server notices a sender that is locked out.
- * The credentials of a caller whom a session or a proxy has identified were not used. */
-static void record_attempt(struct kap_auth *a, const struct kap_request *rq, const struct credentials *credentials,
+ * The credentials of a caller whom a session or a proxy has identified were not used. Returns whether the credentials
+ * are known to have worked. */
+static bool record_attempt(struct kap_auth *a, const struct kap_request *rq, const struct credentials *credentials,
                            const struct caller *c, enum kap_login_result result)
 {
     const unsigned route = kap_request_flags(rq), write = KAP_FOR_WRITERS | KAP_ROUTE_LARGE;
     const bool is_token = credentials->method == NAMED_TOKEN;
     if (!is_token && !(credentials->method == PASSWORD && c->login.kind == KAP_LOGIN_PASSWORD))
-        return;
+        return false;
     const struct kap_login_attempt attempt = {
         .user = is_token && c->name.n ? c->name : credentials->name,
         .secret = is_token ? kap_str_trim(credentials->secret) : credentials->secret,
@@ -425,7 +427,7 @@ static void record_attempt(struct kap_auth *a, const struct kap_request *rq, con
         .result = result,
         .wall_ns = kap_clock_wall(a->clock),
     };
-    kap_sender_logins_record(a->users, &attempt);
+    return kap_sender_logins_record(a->users, &attempt);
 }
 
 static enum kap_access check_access(void *ctx, struct kap_request *rq, bool may_wait)
@@ -447,9 +449,13 @@ static enum kap_access check_access(void *ctx, struct kap_request *rq, bool may_
     if (is_foreign && may_wait && access == KAP_ACCESS_DEFERRED)
         access = identify_caller(a, rq, credentials, true, &c);
     if (c.refusal) {
-        record_attempt(a, rq, &credentials, &c, KAP_LOGIN_RESULT_UNAUTHENTICATED);
+        const bool is_known = record_attempt(a, rq, &credentials, &c, KAP_LOGIN_RESULT_UNAUTHENTICATED);
         if (is_guest && is_foreign)
             kap_guests_record(a->guests, rq, false, kap_clock_wall(a->clock));
+        else if (!is_known && kap_request_flags(rq) & KAP_FOR_SENDERS)
+            kap_guests_record_stranger(a->guests, rq);
+        if (!(kap_request_flags(rq) & KAP_FOR_SENDERS)) /* The path may be wrong, which no credentials would repair. */
+            kap_guests_watch_response(a->guests, rq);
         return refuse_credentials(rq, is_foreign ? explain_refusal(a, rq, c.refusal) : c.refusal);
     }
     /* The check is deferred, or the route needs no login. */
@@ -458,8 +464,10 @@ static enum kap_access check_access(void *ctx, struct kap_request *rq, bool may_
     c.login.permissions = c.user.permissions;
     kap_request_set_user(rq, c.name, c.user.admin, &c.login);
     access = authorize(rq, &c);
-    record_attempt(a, rq, &credentials, &c,
-                   access == KAP_ACCESS_GRANTED ? KAP_LOGIN_RESULT_ACCEPTED : KAP_LOGIN_RESULT_FORBIDDEN);
+    const bool is_known = record_attempt(
+        a, rq, &credentials, &c, access == KAP_ACCESS_GRANTED ? KAP_LOGIN_RESULT_ACCEPTED : KAP_LOGIN_RESULT_FORBIDDEN);
+    if (!is_known || access == KAP_ACCESS_GRANTED)
+        kap_guests_watch_response(a->guests, rq);
     return access;
 }
 

@@ -1,4 +1,5 @@
-/* Raises the problems about callers without credentials (api/http/authentication/guests.h). */
+/* Raises the problems about callers without credentials, and about refused senders of alerts
+ * (api/http/authentication/guests.h). */
 #include "api/v1/health/problem_checks.h"
 
 #include "api/http/authentication/guests.h"
@@ -24,6 +25,13 @@ static void check_anonymous(const struct kap_api *api, int64_t now_ns)
                       permissions.p, callers.n ? callers.p : "none");
 }
 
+static void report_refused_sender(struct kap_str sender, const char *refusal, int64_t refused_for_ns)
+{
+    if (refused_for_ns >= ALERT_AFTER_REFUSALS_NS)
+        kap_problem_raise(KAP_PROBLEM_ALERTS_REFUSED, sender, "the requests of the sender %.*s keep being refused: %s",
+                          KAP_STR_ARG(sender), refusal);
+}
+
 void kap_problems_check_guests(const struct kap_api *api)
 {
     KAP_AUTO_BUF struct kap_buf locked_out = { 0 }, strangers = { 0 };
@@ -40,6 +48,8 @@ void kap_problems_check_guests(const struct kap_api *api)
         kap_problem_limit_delay(KAP_PROBLEM_LOGIN_MISSING, KAP_STR(""), 0);
     if (strangers.n)
         kap_problem_raise(KAP_PROBLEM_STRANGER_REFUSED, KAP_STR(""),
-                          "points, alerts or pings from %s are refused, because they have no credentials", strangers.p);
+                          "points, alerts or pings from %s are refused, because they have no credentials that work",
+                          strangers.p);
+    kap_guests_each_refused_sender(api->guests, now_ns, report_refused_sender);
     check_anonymous(api, now_ns);
 }

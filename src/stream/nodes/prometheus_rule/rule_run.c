@@ -12,6 +12,7 @@
 #include "stream/nodes/prometheus_rule/rule.h"
 
 #include "alerts/state/events/labels.h"
+#include "alerts/state/lifecycle/heartbeats.h"
 #include "base/memory/mem.h"
 #include "base/time/gotime.h"
 #include "stream/nodes/prometheus_rule/rule_texts.h"
@@ -333,6 +334,17 @@ static void update_present_instance(struct kap_node *n, struct state *s, struct 
         emit_instance(n, s, a, true);
 }
 
+/* Reports an evaluation with firing alerts to the alert table, where it pings the heartbeats that match them. */
+static void report_firing(struct kap_node *n, const struct state *s)
+{
+    const struct kap_services *sv = kap_node_services(n);
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    if (!sv->alert_command || kap_node_is_recovering(n))
+        return;
+    kap_command_firing_rule(&(struct kap_firing_rule){ kap_node_task(n), s->cfg->name, s->response.time_ns }, &command);
+    sv->alert_command(sv->ctx, kap_buf_str(&command));
+}
+
 /* Merges the complete response into the instances: first those that are missing, then those that are present. The first
  * response after a start also adopts the open alerts. */
 static void apply_response(struct kap_node *n, struct state *s)
@@ -340,6 +352,7 @@ static void apply_response(struct kap_node *n, struct state *s)
     const struct kap_services *sv = kap_node_services(n);
     struct kap_str id;
     void *a;
+    bool is_firing = false;
     if (!s->evaluated_ns && sv->alert_each_open)
         sv->alert_each_open(sv->ctx, kap_node_task(n), s->cfg->name, adopt_alert, n);
     struct kap_map *present = KAP_STEAL(s->response.instances);
@@ -349,9 +362,12 @@ static void apply_response(struct kap_node *n, struct state *s)
     for (size_t i = 0; present && kap_map_next(present, &i, &id, &a);) {
         struct kap_rule_instance *old = kap_map_put(s->instances, id, a);
         update_present_instance(n, s, a, old);
+        is_firing |= ((const struct kap_rule_instance *)a)->is_firing;
         free_instance(n, old);
     }
     kap_map_free(present);
+    if (is_firing)
+        report_firing(n, s);
     s->evaluated_ns = s->response.time_ns;
     kap_counter_add(&n->successes, 1);
     kap_node_set_cardinality(n, (int64_t)kap_map_len(s->instances));

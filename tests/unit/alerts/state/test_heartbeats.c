@@ -90,6 +90,24 @@ WORLD_TEST(the_correction_of_a_clock_that_was_ahead_at_the_start_makes_no_heartb
     expect_after(w, 50 * KAP_MINUTE, "log:CRITICAL");
 }
 
+WORLD_TEST(a_failure_alerts_even_by_a_slow_clock_and_only_a_later_success_ends_it)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    ping_at(w, w->now_ns);
+    advance(w, KAP_S);
+    kap_command_failed_ping(KAP_STR("backup"), w->now_ns - KAP_MINUTE, KAP_STR("state=fail"), &command);
+    execute(w, &command);
+    SENT(w, "log:CRITICAL");
+    STR_EQ(kap_buf_str(&w->message), "The heartbeat backup reports a failure");
+    ping_at(w, w->now_ns - KAP_MINUTE);
+    advance(w, 2 * KAP_HOUR);
+    SENT(w, "");
+    ping_at(w, w->now_ns);
+    SENT(w, "log:OK");
+}
+
 WORLD_TEST(pings_in_time_send_nothing_and_count_from_the_last_one)
 {
     struct kap_heartbeat_status status;
