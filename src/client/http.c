@@ -7,6 +7,7 @@
 #include "base/memory/mem.h"
 #include "base/network/http.h"
 #include "base/network/url.h"
+#include "base/numbers/uuid.h"
 #include "base/time/duration.h"
 
 #include <curl/curl.h>
@@ -25,6 +26,7 @@ struct kap_client {
     char release[16];   /* The server's release, such as "0.7.0", if a response has named one of ours. */
     bool has_token;     /* The requests have a bearer token. */
     bool has_response;  /* The server has responded to a request that is not streamed. */
+    char key[65];       /* The Idempotency-Key. The server combines it with each request's path and body. */
 };
 
 /* Returns an allocated copy of the URL without trailing slashes and without a trailing /kapacitor/v1. Each request adds
@@ -68,6 +70,7 @@ enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_cli
     const struct kap_str query = kap_str_trim(kap_str(url + n));
     c->query = kap_strndup(query.p, query.n);
     c->base = make_base_url(kap_str_trim(kap_strn(url, n)));
+    kap_uuid_new(c->key);
     c->curl = curl_easy_init();
     if (c->curl == NULL) {
         kap_client_free(c);
@@ -105,6 +108,15 @@ void kap_client_set_login(struct kap_client *c, const char *name, const char *pa
         return;
     curl_easy_setopt(c->curl, CURLOPT_USERNAME, name);
     curl_easy_setopt(c->curl, CURLOPT_PASSWORD, password);
+}
+
+enum kap_status kap_client_set_idempotency_key(struct kap_client *c, const char *key, struct kap_error *err)
+{
+    const size_t n = strspn(key, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-");
+    if (n == 0 || key[n] || n >= sizeof c->key)
+        return kap_fail(err, KAP_EINVAL, "-idempotency-key must have 1 to 64 letters, digits and '-'");
+    memcpy(c->key, key, n + 1);
+    return KAP_OK;
 }
 
 void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns)
@@ -321,12 +333,18 @@ static size_t receive_header(char *p, size_t size, size_t n, void *ctx)
     return line.n;
 }
 
-static enum kap_status report_timeout(const struct kap_client *c, const char *method, struct kap_error *err)
+static enum kap_status report_timeout(const struct kap_client *c, struct kap_error *err)
 {
     return kap_fail(err, KAP_ETIMEOUT,
-                    "no response from the server at %s within %gs%s; -timeout or KAPACITOR_TIMEOUT sets this limit",
-                    c->public_url, (double)c->timeout_ms / 1000,
-                    strcmp(method, "GET") == 0 ? "" : " (it may still carry out the request)");
+                    "no response from the server at %s within %gs; -timeout or KAPACITOR_TIMEOUT sets this limit",
+                    c->public_url, (double)c->timeout_ms / 1000);
+}
+
+/* Adds to the error of a request that the server may have carried it out, and how to repeat it. */
+static enum kap_status report_unknown_outcome(const struct kap_client *c, struct kap_error *err)
+{
+    return kap_wrap(
+        err, "the outcome is unknown; to be safe, repeat the command on any member with -idempotency-key %s", c->key);
 }
 
 static enum kap_status check_release(const struct kap_client *c, struct kap_error *err)
@@ -348,6 +366,10 @@ static enum kap_status send_request(struct kap_client *c, const char *method, co
     char curl_error[CURL_ERROR_SIZE] = "";
     struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
     headers = curl_slist_append(headers, "X-Kapacitor-Validation: skip"); /* See receive_header(). */
+    const bool may_change = strcmp(method, "GET") != 0;
+    KAP_AUTO_FREE char *key_header = kap_asprintf("Idempotency-Key: %s", c->key);
+    if (may_change)
+        headers = curl_slist_append(headers, key_header);
     build_url(c, path, &url);
     kap_http_url(c->curl, kap_buf_str(&url));
     curl_easy_setopt(c->curl, CURLOPT_CUSTOMREQUEST, method);
@@ -366,16 +388,25 @@ static enum kap_status send_request(struct kap_client *c, const char *method, co
     curl_easy_setopt(c->curl, CURLOPT_TIMEOUT_MS, c->timeout_ms);
     const CURLcode code = curl_easy_perform(c->curl);
     curl_slist_free_all(headers);
-    if (code == CURLE_OPERATION_TIMEDOUT && c->timeout_ms)
-        return report_timeout(c, method, err);
-    if (code != CURLE_OK)
-        return report_unreachable(c, code, curl_error, err);
+    if (code != CURLE_OK) {
+        long sent_bytes = 0;
+        curl_easy_getinfo(c->curl, CURLINFO_REQUEST_SIZE, &sent_bytes);
+        const enum kap_status st = code == CURLE_OPERATION_TIMEDOUT && c->timeout_ms
+                                       ? report_timeout(c, err)
+                                       : report_unreachable(c, code, curl_error, err);
+        return may_change && sent_bytes > 0 && err ? report_unknown_outcome(c, err) : st;
+    }
     c->has_response = true;
     KAP_TRY(check_release(c, err));
     long status = 0;
     curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
-    if (status < 200 || status > 299)
-        return report_error_response(c, status, &response, err);
+    if (status < 200 || status > 299) {
+        const enum kap_status st = report_error_response(c, status, &response, err);
+        /* A proxy responds like this when it has lost the server. */
+        const bool is_lost = (status == 502 || status == 504) &&
+                             !kap_str_has_prefix(kap_buf_str(&response), KAP_STR("{"));
+        return may_change && is_lost && err ? report_unknown_outcome(c, err) : st;
+    }
     if (out)
         kap_buf_add(out, kap_buf_str(&response));
     return KAP_OK;

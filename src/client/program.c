@@ -17,7 +17,7 @@
 #define MAX_FILE_BYTES (16 << 20)
 
 const char *kap_program_timeout;
-static const char *url_flag;
+static const char *url_flag, *key_flag;
 static bool skip_verify_flag;
 static enum kap_status reported_status = KAP_OK;
 
@@ -27,6 +27,8 @@ const struct kap_flag kap_program_flags[] = {
     { KAP_FLAG_BOOL, "skipVerify", &skip_verify_flag, "Accept any certificate. Default: KAPACITOR_UNSAFE_SSL." },
     { KAP_FLAG_STRING, "timeout", &kap_program_timeout,
       "Time limit of a request, or of connecting if it streams; 0: none. Default: KAPACITOR_TIMEOUT, then 1m." },
+    { KAP_FLAG_STRING, "idempotency-key", &key_flag,
+      "Repeat a command whose outcome is unknown. Its error has the key." },
     { 0 },
 };
 
@@ -72,7 +74,10 @@ enum kap_status kap_program_connect(const char *url, bool skip_verify, struct ka
     KAP_TRY(kap_client_new(url, skip_verify, ret, err));
     kap_client_set_token(*ret, token);
     kap_client_set_timeout(*ret, timeout_ns);
-    return KAP_OK;
+    const enum kap_status status = key_flag ? kap_client_set_idempotency_key(*ret, key_flag, err) : KAP_OK;
+    if (status != KAP_OK)
+        kap_client_free(KAP_STEAL(*ret));
+    return status;
 }
 
 enum kap_status kap_program_connect_by_flags(struct kap_client **ret, struct kap_error *err)

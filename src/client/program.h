@@ -13,7 +13,7 @@ enum { KAP_EXIT_USAGE = 1, KAP_EXIT_ARGUMENTS = 2, KAP_EXIT_FAILED = 3, KAP_EXIT
 /* The value of the flag -timeout, which kap_program_connect() reads. If it is NULL, KAPACITOR_TIMEOUT applies, or else
  * one minute. */
 extern const char *kap_program_timeout;
-/* The flags of all commands: -url, -skipVerify and -timeout. */
+/* The flags of all commands: -url, -skipVerify, -timeout and -idempotency-key. */
 extern const struct kap_flag kap_program_flags[];
 
 /* Creates the HTTP client, which the caller frees with kap_client_free(). `url` and `skip_verify` come from the flags.

@@ -7,6 +7,7 @@ import { AlertsScreen, getAlertListPath } from './alerts/list/alerts_screen'
 import { loadCurrentUser, useOfflineReason } from './api/client'
 import { startLiveUpdates } from './api/live_updates'
 import { currentUser, loginError, loginRequired, mayRespond } from './api/session'
+import { getUnanswered, takeUnansweredFromUrl } from './api/unanswered'
 import { prefetch } from './api/use_response'
 import { ConnectionBanner } from './app/connection_banner'
 import { lazyScreens, loadLazyScreens } from './app/load_screens'
@@ -82,6 +83,8 @@ function App() {
 function start(root: HTMLElement): void {
   if (root.dataset.on) return // Behind a proxy, the page may load this script from two URLs.
   root.dataset.on = 'on'
+  takeUnansweredFromUrl()
+  if (getUnanswered('raise')) overlay.set('raise')
   startRouter()
   loginError.set(root.querySelector('[role=alert]')?.textContent ?? '')
   // The parameters `u` and `p` hold a user name and a password.

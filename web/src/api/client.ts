@@ -5,6 +5,7 @@ import { BASE_PATH } from '../lib/router'
 import { createStore } from '../lib/store'
 import { currentUser, loginRequired, signedOut } from './session'
 import type { CurrentUser } from './types'
+import { getUnanswered, keepUntilAnswered } from './unanswered'
 
 export const API_PATH = '/kapacitor/v1'
 export const API_URL = BASE_PATH + API_PATH
@@ -13,7 +14,8 @@ const DISCONNECTED_AFTER_MS = 10_000
 export class ApiError extends Error {
   constructor(
     readonly status: number,
-    message: string
+    message: string,
+    readonly isOutcomeUnknown = false // The server may have carried out the request.
   ) {
     super(message)
   }
@@ -38,19 +40,34 @@ const isRefusedByProxy = (response: Response): boolean =>
   [200, 401, 403].includes(response.status) &&
   !response.headers.get('Content-Type')?.includes('json')
 
-export async function request<T>(method: string, path: string, body?: unknown): Promise<T> {
+/* The routes that take a POST although they change nothing that a user would have to check. */
+const QUERY_PATHS = /^\/(login|promql|backtests|scripts|definitions\/(check|plan)|oncall\/preview)|[?&]preview=true/
+
+const hashText = (text: string): string => String([...text].reduce((hash, c) => (Math.imul(hash, 31) + c.charCodeAt(0)) | 0, 0))
+
+/* Sends a request. One that changes something gets an Idempotency-Key, which its repetition keeps while the outcome is unknown. */
+export function request<T>(method: string, path: string, body?: unknown): Promise<T> {
+  if (method === 'GET' || QUERY_PATHS.test(path)) return send(method, path, body)
+  // The name may appear in a URL, so it must not depend on a password.
+  const name = hashText(method + path + JSON.stringify(body, (key, value) => (key.includes('password') ? undefined : value)))
+  const key = getUnanswered(name) ?? crypto.getRandomValues(new Uint32Array(4)).join('-')
+  return keepUntilAnswered(name, key, () => send(method, path, body, key))
+}
+
+async function send<T>(method: string, path: string, body: unknown, key?: string): Promise<T> {
   let response: Response
   let text: string
   try {
     response = await fetch(API_URL + path, {
       method,
-      headers: { 'Content-Type': 'application/json' }, // Behind a sign-on proxy, the server accepts no other type for POST.
+      // Behind a sign-on proxy, the server accepts no other type for POST.
+      headers: { 'Content-Type': 'application/json', ...(key ? { 'Idempotency-Key': key } : {}) },
       body: body === undefined ? null : JSON.stringify(body),
       signal: AbortSignal.timeout(20_000)
     })
     text = await response.text()
   } catch {
-    throw new ApiError(0, 'The server does not answer.')
+    throw new ApiError(0, 'The server does not answer.', !!key)
   }
   let value: unknown
   try {
@@ -58,6 +75,7 @@ export async function request<T>(method: string, path: string, body?: unknown): 
   } catch {
     if (isRefusedByProxy(response)) throw new ApiError(400, 'Your single sign-on has ended. Sign in again in a new tab.')
     if (response.ok) throw new ApiError(502, 'The response does not come from Kapacitor.')
+    if ([502, 504].includes(response.status) && key) throw new ApiError(response.status, 'The proxy got no response.', true)
     value = { error: text.trim() }
   }
   if (response.ok) {

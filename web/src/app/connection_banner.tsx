@@ -3,12 +3,12 @@
 import { useEffect, useState } from 'preact/hooks'
 import { API_PATH, disconnected, getLastContactTime } from '../api/client'
 import { currentUser } from '../api/session'
+import { readOtherMembers, switchToMember } from '../cluster/other_members'
 import { isServingMember, useMembers } from '../cluster/use_members'
 import { Button } from '../components/button'
 import { LevelIcon } from '../components/level_icon'
 import { formatDuration, formatTime, toServerTime } from '../lib/format'
-import { getUrlOnMember } from '../lib/router'
-import { readStorage, writeStorage } from '../lib/storage'
+import { writeStorage } from '../lib/storage'
 
 export function ConnectionBanner() {
   const isDisconnected = disconnected.use()
@@ -17,7 +17,7 @@ export function ConnectionBanner() {
     ?.filter((member) => !isServingMember(member) && member.answers && member['api-address'])
     .map((member) => ({ name: member.name, address: member['api-address'] }))
   if (respondingMembers?.length) writeStorage('members', JSON.stringify(respondingMembers))
-  const otherMembers: { name: string; address: string }[] = JSON.parse(readStorage('members') || '[]')
+  const otherMembers = readOtherMembers()
   const [, setTick] = useState(0)
   useEffect(() => {
     if (!isDisconnected) return
@@ -56,7 +56,7 @@ export function ConnectionBanner() {
           primary={member.address === reachableAddress}
           {...(member.address === reachableAddress ? { shortcut: 'm' } : {})}
           label={`Switch to ${member.name}`}
-          onClick={() => location.assign(getUrlOnMember(member.address))}
+          onClick={() => switchToMember(member.address)}
         />
       ))}
     </div>

@@ -6,22 +6,29 @@ import { currentUser, loginRequired } from '../api/session'
 import type { MissingMembers } from '../api/types'
 import type { ResponseState } from '../api/use_response'
 import { getMemberName } from '../cluster/member_names'
+import { readOtherMembers, switchToMember } from '../cluster/other_members'
 import { useMembers } from '../cluster/use_members'
 import { formatDuration, formatTime, toServerTime } from '../lib/format'
 import { scrollIntoView } from '../lib/viewport'
 import { Button } from './button'
 import { LevelIcon } from './level_icon'
 
-/* Shows the message of a failed request. A status of 500 or more is shown too, because it may come from a proxy. */
+/* Shows the message of a failed request. A status of 500 or more is shown too, because it may come from a proxy. If the outcome
+ * is unknown, it offers the other members, because a dialog may cover the connection banner. */
 export const ErrorBanner = ({ error, title }: { error: ApiError | undefined; title?: string }) =>
   error ? (
     <p ref={scrollIntoView} class="banner banner-error" role="alert">
       <LevelIcon level="CRITICAL" decorative />
       <span>
-        {title && <b>{title} </b>}
+        {error.isOutcomeUnknown ? <b>The outcome is unknown. </b> : title && <b>{title} </b>}
         {error.message}
         {error.status >= 500 && ` (${error.status})`}
+        {error.isOutcomeUnknown && ' The action may have taken effect. You can repeat it.'}
       </span>
+      {error.isOutcomeUnknown &&
+        readOtherMembers().map(({ name, address }) => (
+          <Button key={address} label={`Continue on ${name}`} onClick={() => switchToMember(address)} />
+        ))}
       {error.status === 403 && currentUser.value?.authentication && (
         <Button label="Sign in as another user" onClick={() => loginRequired.set(true)} />
       )}

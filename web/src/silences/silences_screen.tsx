@@ -4,6 +4,7 @@ import { useRef, useState } from 'preact/hooks'
 import { deleteResource, request } from '../api/client'
 import { mayRespond } from '../api/session'
 import type { Silence, SilenceList } from '../api/types'
+import { getUnanswered, keepUntilAnswered } from '../api/unanswered'
 import { useAction } from '../api/use_action'
 import { useResponse } from '../api/use_response'
 import { Avatar } from '../components/avatar'
@@ -32,7 +33,12 @@ export function SilencesScreen() {
   useTitle('Silences')
   const extendSilence = (silence: Silence) => {
     const from = Math.max(now(), Date.parse(silence.expires ?? ''))
-    return request('POST', '/alerts/silences', { ...getDefinition(silence), expires: new Date(from + 2 * HOUR).toISOString() })
+    // An unanswered attempt may have moved the end already, so its repetition asks for the same end.
+    const name = `extend ${silence.id}`
+    const asked = Number(getUnanswered(name))
+    const end = asked >= from && asked < from + 2 * HOUR ? asked : from + 2 * HOUR
+    const extended = { ...getDefinition(silence), expires: new Date(end).toISOString() }
+    return keepUntilAnswered(name, String(end), () => request('POST', '/alerts/silences', extended))
   }
   const endSilence = async (silence: Silence) => {
     await deleteResource(`/alerts/silences/${silence.id}`)

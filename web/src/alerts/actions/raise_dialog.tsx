@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks'
 import { askForAuthor } from '../../account/author'
 import { request } from '../../api/client'
 import type { Responses, Schemas } from '../../api/types'
+import { getUnanswered, keepUntilAnswered } from '../../api/unanswered'
 import { useAction } from '../../api/use_action'
 import { useResponse } from '../../api/use_response'
 import { Button } from '../../components/button'
@@ -35,17 +36,21 @@ function RoutePreview({ topic, level, labels }: { topic: string; level: string; 
 
 export function RaiseDialog({ onClose }: { onClose: () => void }) {
   const topics = usePagedTopics()
-  const [chosenTopic, setChosenTopic] = useState<string>()
-  const [message, setMessage] = useState('')
-  const [level, setLevel] = useState('CRITICAL')
-  const [labels, setLabels] = useState('')
+  const unanswered = new URLSearchParams(getUnanswered('raise')) // The fields of a page whose outcome is unknown.
+  const [chosenTopic, setChosenTopic] = useState(unanswered.get('topic') ?? undefined)
+  const [message, setMessage] = useState(unanswered.get('message') ?? '')
+  const [level, setLevel] = useState(unanswered.get('level') ?? 'CRITICAL')
+  const [labels, setLabels] = useState(unanswered.get('labels') ?? '')
   const [runAction, error] = useAction()
   const topic = chosenTopic ?? topics?.[0]?.[0] ?? ''
   const raise = async () => {
     const body = { topic, message, level, labels: parseLabels(labels) }
     const author = await askForAuthor()
     if (!author) return
-    const alert = await request<Schemas['RaisedAlert']>('POST', '/alerts/raise', { ...body, ...author })
+    const fields = new URLSearchParams({ topic, message, level, labels }).toString()
+    const alert = await keepUntilAnswered('raise', fields, () =>
+      request<Schemas['RaisedAlert']>('POST', '/alerts/raise', { ...body, ...author })
+    )
     if (!alert['reaches-somebody']) showMessage('The alert is open, but nobody is notified.')
     else if (!alert.confirmed) showMessage('The cluster has no leader at present, so the alert has not been sent yet.')
     else showMessage('You raised the alert. It stays open until somebody ends it.')
