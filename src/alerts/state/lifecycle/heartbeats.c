@@ -498,7 +498,8 @@ void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_st
         const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
         const int64_t by_ns = h.last_ns ? kap_clock_step_get_shift(step, h.last_ns) : 0;
         if (by_ns)
-            set_last_time(h.last_id, has_ping(&h, arena) ? PINGED : DECLARED, h.last_ns + by_ns, effects);
+            set_last_time(h.last_id, read_message(ts, KAP_STR(KAP_PINGS_TOPIC), h.last_id, arena).p, h.last_ns + by_ns,
+                          effects);
     }
 }
 

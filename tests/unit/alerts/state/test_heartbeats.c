@@ -108,6 +108,22 @@ WORLD_TEST(a_failure_alerts_even_by_a_slow_clock_and_only_a_later_success_ends_i
     SENT(w, "log:OK");
 }
 
+WORLD_TEST(a_step_of_the_clock_keeps_a_reported_failure)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    struct kap_heartbeat_status status;
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    kap_command_failed_ping(KAP_STR("backup"), w->now_ns, KAP_STR("state=fail"), &command);
+    execute(w, &command);
+    SENT(w, "log:CRITICAL");
+    step_clock(w, 5 * KAP_HOUR);
+    advance(w, KAP_MINUTE);
+    SENT(w, "");
+    assert_true(kap_topics_get_heartbeat(leader(w), KAP_STR("backup"), &status));
+    assert_true(status.has_failed && status.is_overdue);
+}
+
 WORLD_TEST(pings_in_time_send_nothing_and_count_from_the_last_one)
 {
     struct kap_heartbeat_status status;
