@@ -101,8 +101,7 @@ static void cut_texts(struct kap_request *rq, struct kap_str *text, json_t *labe
 }
 
 /* Returns KAP_ELIMIT if the event would open an alert while 85 % of the memory is in use, or one that never expires
- * while 100,000 alerts are open (KAP_OPEN_ENDED_ROWS_MAX). A topic with fewer than SPARE_ALERTS open alerts is exempt.
- */
+ * while KAP_OPEN_ENDED_ROWS_MAX alerts are open. A topic with fewer than SPARE_ALERTS open alerts is exempt. */
 static enum kap_status check_room(const struct kap_api *api, const struct kap_event *ev,
                                   enum kap_memory_pressure pressure, struct kap_error *err)
 {

@@ -306,7 +306,8 @@ KIND(ALERTS_REFUSED, "AlertsRefused", "sender", CLUSTER, CRITICAL, 0, 0, 150,
      "New alerts of {subject} [are/were] refused",
      "The sender's alerts or pings have been refused for 30 s or more, or one has met a "
      "[limit](../reference/senders.md#limits) of memory or open alerts. They page nobody.",
-     "Correct what the message names. At a limit, end old alerts with `kapacitor alert end`, and make the sender close its alerts.")
+     "Correct what the message names. At a limit, end old alerts with `kapacitor alert end`, and make the sender "
+     "close its alerts.")
 
 /* The server process and its files. */
 KIND(SERVER_CRASHED, "ServerCrashed", "", MEMBER, ERROR, 0, 0, POLLED,

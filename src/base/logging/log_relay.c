@@ -64,7 +64,7 @@ void kap_log_relay_add_bytes(size_t bytes)
 bool kap_log_relay_drain(int64_t *left_ns)
 {
     const uint64_t wanted_bytes = added_bytes;
-    while (stored_bytes<wanted_bytes && * left_ns> 0) {
+    while (*left_ns > 0 && stored_bytes < wanted_bytes) {
         struct pollfd p = { .fd = progress_fd, .events = POLLIN };
         const int64_t began_ns = kap_clock_mono(&kap_clock_system);
         eventfd_t count;

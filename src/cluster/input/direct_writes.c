@@ -147,8 +147,8 @@ static bool restore_points(void *cluster_input, kap_position position, struct ka
     struct kap_cluster_input *input = cluster_input;
     KAP_AUTO_FREE struct kap_dedup_key *keys = KAP_ARRAY(struct kap_dedup_key, b->n + 1);
     kap_hash_points(b, keys);
-    const kap_position now_ns = cluster_input_read_clock(
-        input); /* The points are kept however long the server was down. */
+    /* The points are kept however long the server was down. */
+    const kap_position now_ns = cluster_input_read_clock(input);
     kap_lock(&input->direct.lock);
     struct kap_dedup_window *window = renew_window(&input->direct);
     const uint64_t first = kap_dedup_window_get_next_number(window);

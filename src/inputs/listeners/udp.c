@@ -35,8 +35,8 @@ struct kap_udp_socket {
     int64_t queued;     /* Number of queued datagrams. `kap_udp.lock` protects this field and the following ones. */
     bool is_full;       /* The maximum is reached, so the socket is not being read. */
     bool is_closing;
-    uint32_t
-        reported_drops; /* The kernel's count of dropped datagrams at the latest report. Only the writer uses it. */
+    /* The kernel's count of dropped datagrams at the latest report. Only the writer uses it. */
+    uint32_t reported_drops;
     struct kap_udp_stats stats;
     struct kap_udp_socket *next;
 };

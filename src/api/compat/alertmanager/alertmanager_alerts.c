@@ -1,8 +1,8 @@
 /* Implements POST /api/v2/alerts, which receives alerts from Prometheus, Loki, Grafana, amtool and other clients of an
  * Alertmanager. Older clients post the same list to /api/v1/alerts.
  *
- * Each alert becomes an event, and is sent as a command to the leader, which applies it to the alert
- * table. Its label "alertname" becomes the event's name, the other labels its tags, and the annotations its fields.
+ * Each alert becomes an event, and is sent as a command to the leader, which applies it to the alert table. Its label
+ * "alertname" becomes the event's name, the other labels its tags, and the annotations its fields.
  *
  * The event goes to the topic that the label "topic" names, or else to the default topic KAP_POSTED_TOPIC;
  * choose_topic() has the rule. An alert with the member "cell" carries an event that a cell has forwarded
