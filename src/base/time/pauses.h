@@ -11,17 +11,16 @@
 
 #include <stdint.h>
 
-/* The pauses so far. All fields are 0 until the first one. A length may be up to a second too low. */
-struct kap_pauses {
-    /* The sum of their lengths. */
-    int64_t total_ns;
-    /* The length of the latest pause, and the time at which it ended. */
-    int64_t latest_ns, resumed_ns;
+/* The length of a pause, which may be up to a second too low, and the time at which it ended. */
+struct kap_pause {
+    int64_t length_ns, resumed_ns;
 };
 
 /* Reports that the process runs. After the first call, it must be called once a second. */
 void kap_pauses_note_running(void);
-/* Returns the pauses up to now. */
-struct kap_pauses kap_pauses_read(void);
+/* Returns the latest pause, whose fields are 0 if there has been none. */
+struct kap_pause kap_pauses_get_latest(void);
+/* Returns the length of the longest pause that has ended after `since_ns`, or 0 if none has. */
+int64_t kap_pauses_find_longest(int64_t since_ns);
 
 #endif

@@ -101,9 +101,9 @@ bool kap_cluster_input_submit_direct(struct kap_cluster_input *input, struct kap
     const bool counts_once = w->writer == KAP_WRITER_REPLICATION ||
                              cluster_input_get_database(input, db).equal_points == KAP_EQUAL_POINTS_ONCE;
     kap_lock(&d->lock);
-    const struct kap_pauses pauses = kap_pauses_read();
+    const struct kap_pause latest = kap_pauses_get_latest();
     const int64_t now_ns = read_mono();
-    const int64_t after_pause_ns = pauses.resumed_ns + KAP_MIN(PAUSE_FACTOR * pauses.latest_ns, CHECKS_NS);
+    const int64_t after_pause_ns = latest.resumed_ns + KAP_MIN(PAUSE_FACTOR * latest.length_ns, CHECKS_NS);
     free_expired_window(input, now_ns);
     if (now_ns < after_pause_ns)
         check_until(input, after_pause_ns);

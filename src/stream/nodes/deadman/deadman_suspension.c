@@ -18,7 +18,8 @@
 enum { MAX_UNREPORTED_INTERVALS = 2 };
 
 /* A pause suspends an interval if it takes more than one of this many parts of it. Otherwise a pause of seconds would
- * delay the alert of an hourly deadman by an hour. */
+ * delay the alert of an hourly deadman by an hour. Short pauses are not added up, as the waiting writes arrive between
+ * them. */
 enum { PAUSE_PARTS = 10 };
 /* A tick may be this late on a busy machine without a pause. */
 #define MIN_PAUSE_NS (500 * KAP_MS)
@@ -35,13 +36,14 @@ void kap_deadman_suspension_note_count(struct kap_deadman_suspension *x, const s
     if (time_ns == x->tick_ns || !n->instance->engine_task || n->instance->recovery != KAP_RECOVERY_NONE)
         return;
     const int64_t limit_ns = KAP_MAX(x->interval_ns / PAUSE_PARTS, MIN_PAUSE_NS);
-    const int64_t now_ns = kap_node_now(n), paused_ns = kap_pauses_read().total_ns;
+    const int64_t now_ns = kap_node_now(n);
     /* While one member of a cluster is paused the others listen, and all replicas must decide alike. */
-    const bool was_paused = x->tick_ns && !kap_node_has_replicas(n) && paused_ns - x->paused_ns > limit_ns;
+    const bool was_paused = x->tick_ns && !kap_node_has_replicas(n) &&
+                            kap_pauses_find_longest(x->tick_mono_ns) > limit_ns;
     /* A late tick leaves only a remainder of the next interval for counting, so it suspends that one too. */
     const bool is_late = now_ns - time_ns > limit_ns;
     x->tick_ns = time_ns;
-    x->paused_ns = paused_ns;
+    x->tick_mono_ns = kap_clock_mono(&kap_clock_system);
     if (!was_paused && !is_late)
         return;
     x->resumed_ns = is_late ? now_ns : time_ns;

@@ -18,8 +18,8 @@ struct kap_deadman_suspension {
     int64_t refused_ns;
     /* The end of the latest pause of the server that has suspended the deadman, or 0. */
     int64_t resumed_ns;
-    /* The time of the latest counts from the stats node, or 0, and the total length of the server's pauses then. */
-    int64_t tick_ns, paused_ns;
+    /* The time of the latest counts from the stats node, or 0, and the monotonic time at which they came. */
+    int64_t tick_ns, tick_mono_ns;
     /* The end of the latest interval. */
     int64_t interval_end_ns;
     /* In how many intervals in a row rates were withheld without a critical alert about the cause. */
