@@ -412,6 +412,15 @@ static enum kap_delivery_keeps get_keep_rule(void *ctx, struct kap_str topic, st
     return deliver < KAP_DELIVER_NEWEST ? KAP_DELIVERY_KEEPS_ALL : rules[deliver];
 }
 
+/* The notice of an acknowledgement is no state of its alert, so it neither replaces an event nor is replaced. */
+static bool is_replaceable_in_pause(void *ctx, const struct kap_replog_event *ev, const struct kap_replog_event *next,
+                                    struct kap_str handler)
+{
+    const struct kap_alerts *a = ctx;
+    return a->dispatch && ev->nth != KAP_NTH_ACKNOWLEDGEMENT && next->nth != KAP_NTH_ACKNOWLEDGEMENT &&
+           kap_dispatch_is_paused(a->dispatch, ev->topic, handler, ev->id);
+}
+
 /* --- Deliveries --- */
 
 /* Returns true if `handler` has the destination of the removed handler `former`. */
@@ -587,6 +596,7 @@ void alerts_replog_new(struct kap_alerts *a)
                                       .is_local = is_local_handler,
                                       .accept_repetition = on_accepted_again,
                                       .keep_policy = get_keep_rule,
+                                      .is_replaceable_in_pause = is_replaceable_in_pause,
                                       .is_successor = is_successor,
                                       .release = release_event,
                                       .deliver = queue_delivery,

@@ -425,27 +425,47 @@ static bool is_needless(const struct pending_delivery *delivery, enum kap_delive
            delivery->event->report.level == 0 && !has_sent_open_alert(delivery);
 }
 
-/* Drops a handler's older events of an alert, if the first one has failed and the handler only needs the newest. An
- * attempt that is in progress may still succeed, so it stays. If it fails, this function is called again. */
+/* Ends the first delivery of a handler in favour of the next one, if there is one. Returns false if its attempt is in
+ * progress, and may still succeed. */
+static bool drop_delivery(struct kap_replog *replog, struct pending_delivery *delivery)
+{
+    if (delivery->state != DELIVERY_WAITING && !lead_withdraw(replog, delivery))
+        return false;
+    if (delivery->next) {
+        /* The newer event continues the count of failed attempts. */
+        delivery->next->failures = KAP_MAX(delivery->failures, delivery->next->failures);
+        delivery->next->was_alert_sent = has_sent_open_alert(delivery);
+        delivery->next->replaces_earlier = true;
+    }
+    end_pending_delivery(replog, delivery->event, delivery->handler, KAP_DELIVERY_DROPPED);
+    return true;
+}
+
+/* Returns whether the delivery waits for a pause between messages, and the next one replaces it. A recovery does not
+ * replace an alert that the endpoint has not been sent, so that a brief outage is still reported. */
+static bool is_outdated_in_pause(const struct kap_replog *replog, const struct pending_delivery *delivery)
+{
+    if (!delivery || !delivery->next || !replog->io.is_replaceable_in_pause)
+        return false;
+    const struct pending_event *own = delivery->event, *next = delivery->next->event;
+    return (own->report.level == 0 || next->report.level != 0 || has_sent_open_alert(delivery)) &&
+           replog->io.is_replaceable_in_pause(replog->io.ctx, &own->ev, &next->ev, kap_str(delivery->handler));
+}
+
+/* Drops a handler's older events of an alert if the handler only needs the newest, and the first one has failed or
+ * waits for a pause. If an attempt in progress stays and then ends, this function is called again. */
 static void keep_newest(struct kap_replog *replog, struct alert_queue *aq, const char *handler)
 {
-    struct pending_delivery *delivery = replog->io.keep_policy ? first_delivery(aq, handler) : NULL;
-    if (!delivery || !delivery->failures)
+    struct pending_delivery *delivery = first_delivery(aq, handler);
+    while (is_outdated_in_pause(replog, delivery) && drop_delivery(replog, delivery))
+        delivery = first_delivery(aq, handler);
+    if (!delivery || !delivery->failures || !replog->io.keep_policy)
         return;
     const enum kap_delivery_keeps keeps = replog->io.keep_policy(replog->io.ctx, alert_queue_topic(aq),
                                                                  alert_queue_id(aq), kap_str(handler));
-    while (delivery && keeps != KAP_DELIVERY_KEEPS_ALL && (delivery->next || is_needless(delivery, keeps))) {
-        if (delivery->state != DELIVERY_WAITING && !lead_withdraw(replog, delivery))
-            return;
-        if (delivery->next) {
-            /* The newer event continues the count of failed attempts. */
-            delivery->next->failures = KAP_MAX(delivery->failures, delivery->next->failures);
-            delivery->next->was_alert_sent = has_sent_open_alert(delivery);
-            delivery->next->replaces_earlier = true;
-        }
-        end_pending_delivery(replog, delivery->event, handler, KAP_DELIVERY_DROPPED);
+    while (delivery && keeps != KAP_DELIVERY_KEEPS_ALL && (delivery->next || is_needless(delivery, keeps)) &&
+           drop_delivery(replog, delivery))
         delivery = first_delivery(aq, handler);
-    }
 }
 
 /* Handles a failed attempt. The driver retries by itself, unless the delivery is dropped, delegated or withdrawn
@@ -487,7 +507,11 @@ bool lead_handle_outcome(struct kap_replog *replog, struct kap_replog_key key, c
     replog->stats.delivered += verdict == KAP_DELIVERY_SENT;
     replog->stats.gave_up += verdict == KAP_DELIVERY_GAVE_UP;
     if (delivery && replog->view.role == ROLE_LEADER) {
+        struct alert_queue *aq = delivery->event->alert_queue;
+        const bool has_backlog = delivery->next && delivery->next->next;
         end_pending_delivery(replog, delivery->event, handler, verdict);
+        if (has_backlog && !view_is_draining(replog))
+            keep_newest(replog, aq, handler);
     } else {
         if (delivery) {
             delivery->has_ended = true;

@@ -257,6 +257,10 @@ struct kap_replog_io {
                            enum kap_delivery_verdict verdict, int64_t wall_ns);
     /* Returns which undelivered events of an alert the handler still gets. If the callback is NULL, it gets all. */
     enum kap_delivery_keeps (*keep_policy)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler);
+    /* Returns whether the event has to wait for a pause between the handler's messages, and the later event `next` of
+     * its alert may be sent in its place. May be NULL. */
+    bool (*is_replaceable_in_pause)(void *ctx, const struct kap_replog_event *ev, const struct kap_replog_event *next,
+                                    struct kap_str handler);
     /* Returns whether the handler `former` was removed and `handler` has its destination, as after a rename. Their
      * events are then delivered in one order. May be NULL. */
     bool (*is_successor)(void *ctx, struct kap_str topic, struct kap_str handler, struct kap_str former);

@@ -20,17 +20,16 @@ static unsigned count_singles_since(const struct kap_burst *b, int64_t since_ns)
     return n;
 }
 
-/* Returns whether an alert that arrived at `oldest_ns` arrived before the end of the latest pause. */
-static bool arrived_in_pause(const struct kap_burst *b, int64_t oldest_ns)
+bool kap_burst_is_paused(const struct kap_burst *b, int64_t time_ns)
 {
-    return b->pause.length_ns && oldest_ns <= b->pause.until_ns;
+    return b->pause.length_ns && time_ns <= b->pause.until_ns;
 }
 
 int64_t kap_burst_next(const struct kap_burst *b, unsigned limit, size_t waiting, int64_t oldest_ns, int64_t now_ns,
                        size_t *ret)
 {
     *ret = waiting;
-    if (arrived_in_pause(b, oldest_ns))
+    if (kap_burst_is_paused(b, oldest_ns))
         return KAP_MAX(b->pause.until_ns, now_ns);
     if (waiting + count_singles_since(b, now_ns - SINGLES_NS) <= limit)
         *ret = 1;
@@ -40,7 +39,7 @@ int64_t kap_burst_next(const struct kap_burst *b, unsigned limit, size_t waiting
 bool kap_burst_should_send_alone(struct kap_burst *b, const struct kap_event *ev, bool others_wait, int64_t now_ns)
 {
     const uint64_t hash = kap_str_hash(ev->task);
-    if (!arrived_in_pause(b, now_ns) && !others_wait) {
+    if (!kap_burst_is_paused(b, now_ns) && !others_wait) {
         b->ntasks = 0;
         b->level = KAP_LEVEL_OK;
     }
@@ -54,12 +53,12 @@ bool kap_burst_should_send_alone(struct kap_burst *b, const struct kap_event *ev
     if (b->ntasks == KAP_BURST_TASKS)
         return false;
     b->tasks[b->ntasks++] = hash;
-    return arrived_in_pause(b, now_ns);
+    return kap_burst_is_paused(b, now_ns);
 }
 
 void kap_burst_note_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, int64_t now_ns)
 {
-    const bool burst_continues = arrived_in_pause(b, oldest_ns);
+    const bool burst_continues = kap_burst_is_paused(b, oldest_ns);
     if (alerts == 1)
         b->single_ns[b->nsingles++ % KAP_BURST_SINGLES] = now_ns;
     if (alerts > 1 || burst_continues) {

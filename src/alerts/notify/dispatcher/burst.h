@@ -40,6 +40,8 @@ struct kap_burst {
     enum kap_level level;
 };
 
+/* Returns whether the time is before the end of the latest pause. */
+bool kap_burst_is_paused(const struct kap_burst *b, int64_t time_ns);
 /* Returns when the next message may be sent, and sets `ret` to how many of the `waiting` alerts it should contain.
  * `oldest_ns` is when the first of them arrived. `limit` is the number of single messages that are allowed in ten
  * seconds. */

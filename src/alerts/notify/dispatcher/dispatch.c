@@ -581,6 +581,18 @@ bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, str
     return can_cancel;
 }
 
+bool kap_dispatch_is_paused(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id)
+{
+    kap_lock(&d->lock);
+    const struct handler_queue *hq = find_handler_queue(d, topic, handler);
+    bool is_paused = hq && !hq->send_queue->is_shared && kap_burst_is_paused(&hq->send_queue->burst, dispatch_now(d));
+    const struct id_queue *q = is_paused ? kap_map_get(hq->queues, id) : NULL;
+    if (q && q->first && (q->is_running || q->first->is_sent_alone))
+        is_paused = false;
+    kap_unlock(&d->lock);
+    return is_paused;
+}
+
 void kap_dispatch_note_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id)
 {
     if (!atomic_load_explicit(&d->has_cancelled_failures, memory_order_relaxed))

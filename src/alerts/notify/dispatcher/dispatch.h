@@ -169,6 +169,9 @@ void kap_dispatch_announce(struct kap_dispatch *d, const struct kap_dispatch_pos
  * false if there is no such delivery, or if the event is already being sent to the endpoint. A cancelled delivery has
  * no outcome. */
 bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, struct kap_str handler);
+/* Returns whether a delivery for this event ID has to wait for the pause after a combined message (burst.h). That is
+ * never so for a contact, whose pages have deadlines. */
+bool kap_dispatch_is_paused(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id);
 /* Reports that the delivery for this event ID has ended, on whichever member. kap_dispatch_each() then stops listing
  * the last failure of a delivery that was cancelled here. */
 void kap_dispatch_note_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id);
