@@ -7,6 +7,7 @@ sources += files(
     'logs.c',
     'patch.c',
     'path_segments.c',
+    'ping_outcome.c',
     'posted_limits.c',
     'resource.c',
     'scripts.c',

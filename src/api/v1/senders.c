@@ -4,11 +4,11 @@
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/topics/routing.h"
+#include "api/v1/ping_outcome.h"
 #include "api/v1/posted_limits.h"
 #include "api/v1/resource.h"
 #include "base/daemon/problems.h"
 #include "base/encoding/json_member.h"
-#include "base/encoding/percent.h"
 #include "cluster/alerts/alerts.h"
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/input/writes.h"
@@ -187,64 +187,6 @@ enum kap_status kap_api_admit_posted(const struct kap_api *api, struct kap_reque
 
 /* --- Pings --- */
 
-/* What a ping says about its job. If it says several things, the last in this order counts. */
-enum outcome { SUCCEEDED, STARTED, FAILED };
-
-struct ping {
-    enum outcome outcome;
-    /* The parameter that has decided the outcome, such as "state=fail". It is in the request's arena. */
-    const char *report;
-};
-
-/* An unknown word is a failure, because it must not keep a heartbeat healthy, and the alert then quotes it. */
-static enum outcome read_outcome(struct kap_str word)
-{
-    static const char *const successes[] = { "ok",         "up",        "complete", "completed", "success",
-                                             "successful", "succeeded", "done",     "finished",  "pass",
-                                             "passed",     "healthy",   "alive",    "0" };
-    static const char *const starts[] = { "run", "running", "start", "started" };
-    for (size_t i = 0; i < KAP_COUNT(successes); i++)
-        if (kap_str_is_nocase(word, successes[i]))
-            return SUCCEEDED;
-    for (size_t i = 0; i < KAP_COUNT(starts); i++)
-        if (kap_str_is_nocase(word, starts[i]))
-            return STARTED;
-    return FAILED;
-}
-
-/* Updates the ping with the parameters `state` and `status` of a query or a form. */
-static void read_form(struct kap_str form, struct kap_arena *arena, struct ping *ping)
-{
-    for (size_t at = 0, end; at < form.n; at = end + 1) {
-        const char *next = memchr(form.p + at, '&', form.n - at);
-        end = next ? (size_t)(next - form.p) : form.n;
-        const struct kap_str pair = kap_strn(form.p + at, end - at);
-        const struct kap_str name = kap_str_has_prefix(pair, KAP_STR("state=")) ? KAP_STR("state=")
-                                                                                : KAP_STR("status=");
-        if (!kap_str_has_prefix(pair, name))
-            continue;
-        const struct kap_str raw = kap_strn(pair.p + name.n, KAP_MIN(pair.n - name.n, (size_t)SHORT_LABEL_BYTES));
-        const struct kap_str word = kap_str_trim(kap_percent_decode(arena, raw, KAP_PERCENT_FORM));
-        KAP_AUTO_BUF struct kap_buf shown = { 0 };
-        if (read_outcome(word) <= ping->outcome)
-            continue;
-        kap_buf_add(&shown, name);
-        kap_url_escape(&shown, word); /* The report has to be valid text on one line. */
-        *ping = (struct ping){ read_outcome(word), kap_arena_strdup(arena, shown.p) };
-    }
-}
-
-static struct ping read_ping(struct kap_request *rq)
-{
-    const char *query = strchr(kap_request_target(rq), '?'), *type = kap_request_header(rq, "Content-Type");
-    struct ping ping = { SUCCEEDED, "" };
-    if (query)
-        read_form(kap_str(query + 1), kap_request_arena(rq), &ping);
-    if (type && strcasestr(type, "application/x-www-form-urlencoded"))
-        read_form(kap_request_body(rq), kap_request_arena(rq), &ping);
-    return ping;
-}
-
 enum kap_status kap_api_submit_ping(const struct kap_api *api, struct kap_request *rq, struct kap_str name,
                                     struct kap_error *err)
 {
@@ -253,11 +195,11 @@ enum kap_status kap_api_submit_ping(const struct kap_api *api, struct kap_reques
     if (!kap_topics_get_heartbeat(api->topics, name, &status))
         return kap_fail(err, KAP_ENOTFOUND, "there is no heartbeat \"%.*s\": declare it first",
                         KAP_STR_ARG(kap_utf8_cut(name, 200)));
-    const struct ping ping = read_ping(rq);
+    const struct kap_ping ping = kap_request_read_ping(rq);
     const int64_t time_ns = kap_clock_wall(api->clock) - kap_request_get_delay_ns(rq);
-    if (ping.outcome == STARTED)
+    if (ping.outcome == KAP_PING_STARTED)
         return KAP_OK;
-    if (ping.outcome == FAILED)
+    if (ping.outcome == KAP_PING_FAILED)
         kap_command_failed_ping(name, time_ns, kap_str(ping.report), &command);
     else
         kap_command_ping(name, time_ns, &command);

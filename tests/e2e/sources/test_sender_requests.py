@@ -2,6 +2,7 @@
 import base64
 import json
 import pathlib
+import subprocess
 import sys
 import time
 import unittest
@@ -169,6 +170,14 @@ class Pings(Site):
         self.assertIn('got a ping with status=17', self.sink.all()[-1].event['details'])
         ping('status=0')
         expect_levels(*3 * ('CRITICAL', 'OK'))
+
+    def test_a_failure_counts_in_a_multipart_form_and_with_a_capital_name(self):
+        self.start()
+        self.call('PUT', f'{API}/alerts/heartbeats/job', {'interval': '8d', 'topic': 'db'}, 200)
+        for arguments, state in ((['-F', 'msg=ok', '-F', 'status=fail'], 'failed'), (['-F', 'msg=fail', '-F', 'status=ok'], 'ok'),
+                                 (['-G', '-d', 'Status=fail'], 'failed'), (['-F', 'statuses=fail'], 'ok')):
+            subprocess.run(['curl', '-fsS', *arguments, f'{self.server.url}{API}/alerts/ping/job'], check=True)
+            wait_equal('the state', lambda: self.server.get('/alerts/heartbeats/job')['state'], state)
 
 
 class OlderSenders(Site):
