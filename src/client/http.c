@@ -343,8 +343,7 @@ static enum kap_status report_timeout(const struct kap_client *c, struct kap_err
 /* Adds to the error of a request that the server may have carried it out, and how to repeat it. */
 static enum kap_status report_unknown_outcome(const struct kap_client *c, struct kap_error *err)
 {
-    return kap_wrap(
-        err, "the outcome is unknown; to be safe, repeat the command on any member with -idempotency-key %s", c->key);
+    return kap_wrap(err, "the outcome is unknown; repeat the command with -idempotency-key %s on any member", c->key);
 }
 
 static enum kap_status check_release(const struct kap_client *c, struct kap_error *err)

@@ -306,6 +306,19 @@ static bool may_call(const struct kap_request *rq, const struct caller *c)
            ((route & KAP_FOR_API) && has & KAP_PERMIT_READ && only_reads(rq));
 }
 
+/* Returns the end of a refusal, which names the least permission for the route. It is empty if only admins have one. */
+static const char *explain_missing_permission(struct kap_request *rq)
+{
+    const unsigned route = kap_request_flags(rq);
+    if (route & KAP_FOR_WRITERS)
+        return ": this needs the permission write_points";
+    if (route & KAP_FOR_SENDERS)
+        return ": this needs the permission post_alerts";
+    if (!(route & KAP_FOR_API))
+        return "";
+    return only_reads(rq) ? ": this needs the permission read_api" : ": this needs the permission api";
+}
+
 /* Responds with 403 and a message that says what the caller lacks. */
 static enum kap_access refuse_route(struct kap_request *rq, const struct caller *c)
 {
@@ -326,8 +339,9 @@ static enum kap_access refuse_route(struct kap_request *rq, const struct caller 
         return refuse(rq, 403, "%s needs the permission backup", who);
     if (c->user.permissions == KAP_PERMIT_POST)
         return refuse(rq, 403, "%s may only post alerts and pings", who);
-    return refuse(rq, 403, "%s does not have \"%s\" privilege for API endpoint \"%.*s\"", who,
-                  get_privilege_name(kap_request_method(rq)), KAP_STR_ARG(path));
+    /* The beginning of the text is that of InfluxData's Kapacitor. */
+    return refuse(rq, 403, "%s does not have \"%s\" privilege for API endpoint \"%.*s\"%s", who,
+                  get_privilege_name(kap_request_method(rq)), KAP_STR_ARG(path), explain_missing_permission(rq));
 }
 
 /* Refuses the request unless the caller may call its route. A subscription is limited to its database. */

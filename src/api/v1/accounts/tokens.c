@@ -237,9 +237,9 @@ static bool check_user(const struct kap_api *api, struct kap_request *rq, struct
     if (t->is_sso ? !kap_token_is_of_site(t)
                   : kap_users_get(api->users, t->user.name, kap_request_arena(rq), &stored, NULL) == KAP_OK)
         return true;
-    kap_reply_error(
-        rq, 400,
-        "a token that does more than write points and post alerts belongs to a user: log in, or name the user");
+    kap_reply_error(rq, 400,
+                    "a token that does more than write points and post alerts belongs to a user: log in, or name the "
+                    "user. `kapacitor user add root -type admin` creates the first one");
     return false;
 }
 

@@ -190,12 +190,14 @@ static void announce_first_admin(const struct kap_api *api, struct kap_request *
         return;
     (void)kap_guests_list(api->guests, KAP_GUEST_LOCAL_SENDER, kap_clock_wall(api->clock), &senders);
     if (senders.n || kap_cluster_is_initialized(api->cluster))
-        kap_reply_header(rq, "X-Kapacitor-Warning",
-                         kap_arena_printf(kap_request_arena(rq),
-                                          "programs on %s are refused from now on, until each has a token: kapacitor "
-                                          "token add NAME -permission write_points (or post_alerts)",
-                                          senders.n ? "this machine have sent data without credentials, and"
-                                                    : "the members' machines that send data without credentials"));
+        kap_reply_header(
+            rq, "X-Kapacitor-Warning",
+            kap_arena_printf(kap_request_arena(rq),
+                             "programs on %s are refused from now on, until each has a token. Put your "
+                             "login into KAPACITOR_URL, as in http://USER:PASSWORD@localhost:9092, and run: "
+                             "kapacitor token add NAME -permission write_points (or post_alerts)",
+                             senders.n ? "this machine have sent data without credentials, and"
+                                       : "the members' machines that send data without credentials"));
 }
 
 /* Passes the body to `apply`, which creates or changes a user. */

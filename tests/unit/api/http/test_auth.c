@@ -128,8 +128,11 @@ TEST_WITH(a_subscription_writes_to_its_database_only, start, stop)
     CALLS(port, "POST", "/kapacitor/v1/write?db=telegraf", token, "m v=1", 200, "later");
     CALLS(port, "POST", "/write?db=other", token, "m v=1", 401, "of another database\n");
     CALLS(port, "GET", "/kapacitor/v1/ping", token, NULL, 200, "inline user");
-    CALLS(port, "GET", "/kapacitor/v1/tasks", token, NULL, 403,
-          ERROR("user ~subscriber does not have \\\"read\\\" privilege for API endpoint \\\"/kapacitor/v1/tasks\\\""));
+    CALLS(
+        port, "GET", "/kapacitor/v1/tasks", token, NULL, 403,
+        ERROR(
+            "user ~subscriber does not have \\\"read\\\" privilege for API endpoint \\\"/kapacitor/v1/tasks\\\": this "
+            "needs the permission read_api"));
     CALLS(port, "POST", "/kapacitor/v1/tasks", token, "{}", 403, NULL);
     CALLS(port, "POST", "/kapacitor/v1/tasks/t", token, "{}", 403, NULL);
     CALLS(port, "POST", "/kapacitor/v1/config", token, "{}", 403, NULL);
