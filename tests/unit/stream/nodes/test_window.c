@@ -232,7 +232,7 @@ static void send_points(int64_t at_s, const char *host, int count, int64_t time_
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     kap_runner_advance(task.runner, (START_S + at_s) * KAP_S);
     for (int i = 0; i < count; i++)
-        kap_buf_addf(&lines, "m,host=%s v=1 %lld\n", host, (long long)((START_S + time_s) * KAP_S + i));
+        kap_buf_addf(&lines, "m,host=%s v=1 %lld\n", host, (long long)(START_S + time_s) * KAP_S + i);
     script_write(task.runner, lines.p);
 }
 
