@@ -16,8 +16,9 @@ static bool asks_for_open_site(const struct kap_config *config)
     return !((const struct kap_config_http *)kap_config_section(config, "http"))->auth_enabled;
 }
 
-bool kap_configured_users_are_due(const struct kap_config *config, struct kap_users *users)
+bool kap_configured_users_announce(const struct kap_config *config, struct kap_users *users)
 {
+    kap_users_await_anonymous(users, asks_for_open_site(config) && !has_admin(config, users));
     const struct kap_config_auth *auth = kap_config_section(config, "auth");
     return !kap_users_has_admin(users) && (auth->first_admin.n || asks_for_open_site(config));
 }
@@ -57,6 +58,7 @@ void kap_configured_users_create(const struct kap_config *config, struct kap_use
     if (asks_for_open_site(config) && !has_admin(config, users) &&
         (!may_lack_admins || kap_users_get_anonymous_permissions(users)))
         open_site(users);
+    kap_users_await_anonymous(users, false);
     if (auth->first_admin.n && !kap_users_has_admin(users))
         create_first_admin(auth, users);
     kap_actor_set(NULL);

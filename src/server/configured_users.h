@@ -8,8 +8,9 @@
 
 struct kap_users;
 
-/* Returns whether kap_configured_users_create() may have something to create. */
-bool kap_configured_users_are_due(const struct kap_config *config, struct kap_users *users);
+/* Returns whether kap_configured_users_create() may have something to create. If that includes `anonymous`, callers
+ * without credentials are asked to try again until then. */
+bool kap_configured_users_announce(const struct kap_config *config, struct kap_users *users);
 /* Creates the users, and logs the result. `may_lack_admins` says that the cluster may have admins that this member has
  * not received yet. It then does not create `anonymous`, but only extends an existing one. Do not call it on the
  * control loop (the main thread), because a change of users waits for that loop. */

@@ -384,7 +384,7 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
     if (d->is_anonymous_unstored)
         kap_users_assume_anonymous(d->users, KAP_PERMIT_SEND);
     /* A script that has waited for /ready logs in next, so the setup has to create these users before that. */
-    if (kap_configured_users_are_due(d->config, d->users))
+    if (kap_configured_users_announce(d->config, d->users))
         d->is_setting_up = true;
     kap_alerts_set_link_store(d->alerts, d->users);
     kap_daemon_register_part(d, KAP_PART_ON_CALL);

@@ -365,6 +365,16 @@ void kap_users_assume_anonymous(struct kap_users *u, unsigned bits)
     users_set_in_memory(u, KAP_STR(KAP_ANONYMOUS), e);
 }
 
+void kap_users_await_anonymous(struct kap_users *u, bool awaits)
+{
+    u->awaits_anonymous = awaits;
+}
+
+bool kap_users_is_anonymous_awaited(struct kap_users *u)
+{
+    return u->awaits_anonymous;
+}
+
 /* --- Passwords --- */
 
 static enum kap_status check_new_password(struct kap_str password, struct kap_error *err)

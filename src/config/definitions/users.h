@@ -83,6 +83,9 @@ unsigned kap_users_get_anonymous_permissions(struct kap_users *u);
 void kap_users_encode_anonymous(unsigned bits, struct kap_buf *out);
 /* Gives `anonymous` these permissions on this member only, until the next start or change of that user. */
 void kap_users_assume_anonymous(struct kap_users *u, unsigned bits);
+/* Sets whether the start may still create or extend `anonymous`, so that a guest's refusal is not final. */
+void kap_users_await_anonymous(struct kap_users *u, bool awaits);
+bool kap_users_is_anonymous_awaited(struct kap_users *u);
 /* Makes kap_users_update() and kap_users_drop() fail with KAP_ESTATE if they would leave no admin. Call it before the
  * HTTP server starts. */
 void kap_users_protect_last_admin(struct kap_users *u);

@@ -76,6 +76,8 @@ struct kap_users {
     /* These are derived from `entries`, because each request without credentials reads them. */
     _Atomic size_t nadmins;
     _Atomic unsigned anonymous_permissions;
+    /* The value of kap_users_await_anonymous(). */
+    _Atomic bool awaits_anonymous;
     /* The records of sender_logins.c, and the random salt of their keys. */
     struct kap_map *sender_logins;
     char sender_salt[USERS_HEX_DIGITS + 1];

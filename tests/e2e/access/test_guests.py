@@ -9,6 +9,7 @@ import os
 import pathlib
 import pwd
 import re
+import shutil
 import signal
 import socket
 import sqlite3
@@ -269,6 +270,22 @@ class Anonymous(Site):
             self.assertEqual(status, expected, (method, path, text))
             self.assertNotIn(KEY, text)
         self.assertIn(KEY, self.server.get('/tasks/paging')['script'])
+
+    def test_a_sender_is_asked_to_repeat_until_the_file_has_opened_the_site(self):
+        self.start('auth-enabled = false\n')
+        statuses = set()
+
+        def write():
+            with contextlib.suppress(OSError):
+                statuses.add(self.get_status('stranger', *WRITE))
+            return 204 in statuses
+        for _ in range(5):
+            self.server.stop()
+            shutil.rmtree(self.server.folder / 'data')
+            statuses.discard(204)
+            self.server.start(wait=False)
+            wait_for('the write is accepted', write, every=0.0001)
+        self.assertLessEqual(statuses, {204, 503})
 
     def test_the_file_of_a_new_member_does_not_open_a_cluster(self):
         self.start('auth-enabled = false\n', names=('a', 'b'))

@@ -458,8 +458,14 @@ static enum kap_access check_access(void *ctx, struct kap_request *rq, bool may_
     /* A sender loses no data by a wrong password as long as it needs none. */
     const bool is_guest = is_foreign ? !is_identified
                                      : c.refusal && credentials.method == PASSWORD && kap_request_is_sending(rq);
+    const bool awaits_anonymous = kap_users_is_anonymous_awaited(a->users); /* It may be created at any moment. */
     if (is_guest && admit_as_guest(a, rq))
         return KAP_ACCESS_GRANTED;
+    /* Many senders drop their data after 401, and repeat them after 503. */
+    if (is_guest && c.refusal && awaits_anonymous && !(kap_request_flags(rq) & KAP_FOR_LOGIN)) {
+        kap_reply_header(rq, "Retry-After", "1");
+        return refuse(rq, 503, "the server is starting");
+    }
     if (is_foreign && may_wait && access == KAP_ACCESS_DEFERRED)
         access = identify_caller(a, rq, credentials, true, &c);
     if (c.refusal) {
