@@ -34,7 +34,6 @@ JUDGED = {'rig.balancer': '1 --untimed', 'rig.subscription': '4 --untimed', 'rig
 # This case runs by itself, because it fails if a pause is longer than the manual promises.
 TIMED = {'rig.failover': 'failover'}
 QUIET_FILES = ('scenarios',)  # They use only the build without sanitizers.
-ALONE_PARTS = ('recovery.RateLimit',)  # The members must get enough processor time to exceed a rate.
 
 
 class Load(enum.Enum):
@@ -74,7 +73,7 @@ def list_linters(b: Builds) -> list[Step]:
 
 
 def choose_load(part: str) -> Load:
-    return Load.ALONE if part in ALONE_PARTS else Load.QUIET if part.split('.')[0] in QUIET_FILES else Load.WAITS
+    return Load.QUIET if part.split('.')[0] in QUIET_FILES else Load.WAITS
 
 
 def end_to_end(b: Builds, variables: str, of_file: dict[str, str]) -> list[Step]:

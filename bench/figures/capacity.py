@@ -67,7 +67,7 @@ def render_threads(sites: list[Figures]) -> str:
          'shared by all cores' if kind in divided else round(found['hosts'] / max(cores, found['follower'][kind]), -3)]
         for kind, cores in found['leader'].items()))
     return f'''Three members with {found['hosts']:,} hosts, for one minute. A thread or a task cannot use more than one core, so by calculation
-the threads of one cluster can serve **{round(found['largest_site'], -3):,.0f} hosts**. [Other limits](../docs/operation/scaling.md) come earlier. Findings: {describe_findings(found)}.
+the threads of one cluster can serve **{round(found['largest_site'], -3):,.0f} hosts**. [Such a site needs some settings](../docs/operation/scaling.md). Findings: {describe_findings(found)}.
 
 {table}'''
 

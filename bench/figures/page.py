@@ -96,8 +96,6 @@ def render_workloads(servers: Figures) -> str:
             rows.append([f'`{name}`', figure.title, own, other, format_ratio(own, other) if figure.is_rate() else format_ratio(other, own), runs])
     return f'''[These workloads](README.md#synthetic-workloads) are narrow and synthetic: at most one task, and short lines,
 mostly in large writes. Do not size machines by them. The figures are medians.
-Most of these workloads exceed the [rate of the input log](../docs/reference/data-dir.md#the-input-log). This server then leaves many of their
-points out of that log, so they cost less than the points of a real site.
 The last column has the runs of each server, and the share of the points that {REFERENCE} got.
 
 {format_table(['workload', 'figure', 'this', REFERENCE, 'times better', 'runs'], rows, text_columns=2)}'''

@@ -995,17 +995,18 @@ class EarlyResponses(MembersWithATask):
         self.check_crash(cluster)
 
 
-class RateLimit(MembersWithATask):
-    def test_input_beyond_the_rate_limit_is_counted(self):
-        a, _ = self.make(COUNT, build=RELEASE)  # with sanitizers a cluster is slower than the limit
+class HighRate(MembersWithATask):
+    def test_a_kill_after_a_burst_loses_no_point(self):
+        a, = self.make(COUNT, names=('serverA',), build=RELEASE)  # With sanitizers a server is too slow for a burst.
         lines = ''.join(f'other v=1 @{i:06}\n' for i in range(500000))  # Equal points would need a look-up each.
-        bodies = (lines.replace('@', str(n)) for n in range(1, 1000))
-        wait_for('points are left out', lambda: a.write(next(bodies), 'unread', 'r') or a.stats('kapacitor_input_log')['points_left_out'], 60)
-        wait_for('they are counted', lambda: a.stats('kapacitor_handover')['points_not_journaled'])
-        for member in self.members:  # not write(), which would read the large log
-            member.write('\n'.join(f'm v=1 {t}' for t in range(1, 11)), 'd', 'r', 's')
-        self.expect_count(10)
-        self.assertIn('the input log leaves out points', a.client('kapacitor-ctl', 'status', check=False)[1])
+        for n in range(1, 7):
+            a.write(lines.replace('@', str(n)) + f'm v=1 {n}', 'd', 'r')
+        self.expect_count(6)
+        wait_for('the log has all points', lambda: a.stats('kapacitor_input_log')['points'] == 3000006)
+        self.kill_all()
+        self.start_all()
+        a.write('m v=1 7', 'd', 'r')
+        self.expect_count(7)
 
 
 if __name__ == '__main__':

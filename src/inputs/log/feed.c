@@ -11,7 +11,7 @@
 
 /* --- The callbacks for the engine --- */
 
-/* Points that an input buffer needs are always offered to the log, whatever their rate. */
+/* Points that an input buffer needs are always offered to the log, which may have just recovered. */
 static bool is_accepting(void *log, bool is_buffered)
 {
     return is_buffered || kap_input_log_is_accepting(log);

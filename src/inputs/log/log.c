@@ -21,12 +21,8 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-/* The rate limit is a token bucket that counts time. These are the cost of one point, and the bucket's capacity. */
-#define POINT_NS (KAP_S / KAP_INPUT_LOG_POINTS_PER_SECOND)
-#define BURST_NS (KAP_INPUT_LOG_BURST_POINTS * POINT_NS)
-#define PAUSE_NS (10 * KAP_S) /* After a burst that exceeds the bucket, points are logged again within this time. */
-#define GATHER_NS KAP_MS      /* The longest time for which an acknowledged entry waits for further ones. */
-#define RETRY_NS KAP_S /* Points are left out for this long after a failed write, or when the disk is too slow. */
+#define GATHER_NS KAP_MS /* The longest time for which an acknowledged entry waits for further ones. */
+#define RETRY_NS KAP_S   /* Points are left out for this long after a failed write, or when the disk is too slow. */
 /* How long the warning lasts after points were left out. */
 #define WARNING_NS KAP_MINUTE
 #define WAITING_BYTES (32u << 20) /* The most data that may be queued for the disk. */
@@ -53,7 +49,7 @@ enum {
 };
 
 /* Why points are left out. */
-enum reason { ABOVE_RATE, DISK_IS_SLOW, DISK_FAILS };
+enum reason { DISK_IS_SLOW, DISK_FAILS };
 
 struct kap_input_log {
     const struct kap_clock *clock;
@@ -106,8 +102,6 @@ struct kap_input_log {
         uint64_t changes, noted, synced;
     } bookmarks;
     /* --- Leaving out points. The times are monotonic --- */
-    /* The token bucket: the time at which the points so far are within the average rate again. */
-    int64_t spent_until_ns;
     /* Points are left out until this time. 0 if that has never happened. */
     _Atomic int64_t refuses_until_ns;
     /* When points were last left out. */
@@ -212,16 +206,6 @@ static void refuse_until(struct kap_input_log *log, int64_t until_ns, enum reaso
     log->reason = reason;
 }
 
-/* Charges points to the token bucket, and begins to leave out points if it is empty. Points that are left out are
- * charged too: logging only a part of a sustained overload would cost time, and could fill no window. */
-static void charge_rate_limit(struct kap_input_log *log, size_t points, int64_t now_ns)
-{
-    const int64_t until_ns = KAP_MAX(log->spent_until_ns, now_ns) + (int64_t)points * POINT_NS;
-    log->spent_until_ns = KAP_MIN(until_ns, now_ns + BURST_NS + PAUSE_NS);
-    if (log->spent_until_ns - BURST_NS > now_ns)
-        refuse_until(log, log->spent_until_ns - BURST_NS, ABOVE_RATE);
-}
-
 /* Records that points are missing: in the statistics, and with one KAP_ENTRY_LEFT_OUT at the beginning of the gap. */
 static void count_left_out(struct kap_input_log *log, uint64_t points, int64_t now_ns)
 {
@@ -280,7 +264,7 @@ static bool is_reliable(const struct kap_input_log *log)
            (!log->age_ns || log->age_ns >= RELIABLE_NS);
 }
 
-/* Queues the points, or leaves them out. Buffered points bypass the rate limit while the log is reliable, and the
+/* Queues the points, or leaves them out. Buffered points are queued as soon as the log is reliable again, and the
  * result is true in just that case. */
 static bool add_points(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read,
                        bool is_buffered)
@@ -296,7 +280,6 @@ static bool add_points(struct kap_input_log *log, int64_t time_ns, const struct 
         put_points(log, time_ns, points, is_read, KAP_STR(""));
     else
         count_left_out(log, points->n, now_ns);
-    charge_rate_limit(log, points->n, now_ns);
     unlock_and_wake(log);
     return is_promised;
 }
@@ -316,7 +299,6 @@ void kap_input_log_leave_out(struct kap_input_log *log, size_t points)
     const int64_t now_ns = kap_clock_mono(log->clock);
     kap_lock(&log->lock);
     count_left_out(log, points, now_ns);
-    charge_rate_limit(log, points, now_ns);
     unlock_and_wake(log);
 }
 
@@ -398,12 +380,10 @@ void kap_input_log_resume(struct kap_input_log *log)
 
 /* --- Bookmarks --- */
 
-/* Returns true unless the disk is too slow or has just failed. The rate limit does not matter. The caller holds
- * `lock`. */
+/* Returns true unless the disk is too slow or has just failed. The caller holds `lock`. */
 static bool is_disk_usable(const struct kap_input_log *log, int64_t now_ns)
 {
-    return log->files.log.waiting.n < WAITING_BYTES &&
-           (log->reason == ABOVE_RATE || now_ns >= atomic_load(&log->refuses_until_ns));
+    return log->files.log.waiting.n < WAITING_BYTES && now_ns >= atomic_load(&log->refuses_until_ns);
 }
 
 /* Records the bookmarks if they have changed. The entry has the time of the latest one, because members compare these
@@ -606,9 +586,7 @@ bool kap_input_log_get_warning(struct kap_input_log *log, struct kap_buf *ret)
     const bool warns = log->stats.left_out && kap_clock_mono(log->clock) - log->left_out_ns < WARNING_NS;
     if (warns) {
         kap_buf_adds(ret, "the input log leaves out points, as ");
-        if (log->reason == ABOVE_RATE)
-            kap_buf_addf(ret, "more than %d arrive in a second", KAP_INPUT_LOG_POINTS_PER_SECOND);
-        else if (log->reason == DISK_IS_SLOW)
+        if (log->reason == DISK_IS_SLOW)
             kap_buf_adds(ret, "the disk is too slow");
         else
             kap_buf_addf(ret, "it cannot be written (%s)", log->failure.msg);
@@ -620,7 +598,7 @@ bool kap_input_log_get_warning(struct kap_input_log *log, struct kap_buf *ret)
 
 /* --- Opening and closing --- */
 
-/* Appends one record of the old journal to the log, without the rate limit. */
+/* Appends one record of the old journal to the log. */
 static void add_old_points(void *ctx, int64_t time_ns, const struct kap_line_batch *points)
 {
     struct kap_input_log *log = ctx;

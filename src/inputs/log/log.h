@@ -6,8 +6,8 @@
  *
  * The thread that adds points encodes them, and never waits for the disk. A background thread writes them within a
  * millisecond, and syncs a segment file only when it is sealed. So points survive a crash of the process, but the
- * kernel decides how many survive a power cut. Points that exceed the rate limit, or that the disk does not take, are
- * *left out* and counted; tasks still get them.
+ * kernel decides how many survive a power cut. Points that the disk does not take are *left out* and counted; tasks
+ * still get them.
  *
  * Threads: any except the control loop, unless a comment says otherwise. */
 #ifndef KAP_INPUTS_LOG_LOG_H
@@ -15,13 +15,6 @@
 
 #include "base/data/line.h"
 #include "base/time/clock.h"
-
-enum {
-    /* The rate limit. While the input is above this average, no points are logged. */
-    KAP_INPUT_LOG_POINTS_PER_SECOND = 200000,
-    /* A burst of this many points is logged whatever its rate. */
-    KAP_INPUT_LOG_BURST_POINTS = 1500000,
-};
 
 struct kap_input_log;
 
@@ -45,9 +38,8 @@ bool kap_input_log_is_accepting(struct kap_input_log *log);
 /* Appends points, or leaves them out. `time_ns` is their position, and must never decrease. `is_read` says that a task
  * reads their database. */
 void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read);
-/* Like kap_input_log_add(), for points that a starting task is going to read from the log, so the rate limit does not
- * apply. Returns false if that task must not rely on the log, because the disk fails or is slow, or because the log's
- * limits are very low. */
+/* Like kap_input_log_add(), for points that a starting task is going to read from the log. Returns false if that task
+ * must not rely on the log, because the disk fails or is slow, or because the log's limits are very low. */
 bool kap_input_log_add_buffered(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points);
 /* Counts points that the caller did not add because kap_input_log_is_accepting() returned false. */
 void kap_input_log_leave_out(struct kap_input_log *log, size_t points);
@@ -77,9 +69,9 @@ void kap_input_log_flush(struct kap_input_log *log);
 /* Flushes the log and syncs it. Returns true if the entries will survive a power cut. */
 bool kap_input_log_sync(struct kap_input_log *log);
 
-/* Appends a bookmark (inputs/log/bookmarks.h) together with its points, of which there may be none. The rate limit does
- * not apply; instead the caller slows down while kap_input_log_is_congested(). If a starting task needs the points,
- * pass `ret_is_promised`, which is set like the result of kap_input_log_add_buffered(). Otherwise pass NULL. */
+/* Appends a bookmark (inputs/log/bookmarks.h) together with its points, of which there may be none. The caller slows
+ * down while kap_input_log_is_congested(). If a starting task needs the points, pass `ret_is_promised`, which is set
+ * like the result of kap_input_log_add_buffered(). Otherwise pass NULL. */
 void kap_input_log_add_bookmark(struct kap_input_log *log, struct kap_str bookmark, int64_t time_ns,
                                 const struct kap_line_batch *points, bool is_read, bool *ret_is_promised);
 /* Returns true if much data is queued for the disk, but not yet so much that points are left out. */

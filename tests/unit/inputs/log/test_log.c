@@ -476,9 +476,8 @@ TEST_WITH(bookmarks_outlive_their_segments_until_they_are_forgotten, begin, drop
 {
     struct writer w;
     open_log(&w, 1 << 30, KAP_HOUR);
-    kap_input_log_leave_out(w.log, (size_t)2 * KAP_INPUT_LOG_BURST_POINTS);
     add_with_bookmark(&w, "m v=1 1", "a", "1");
-    has("m v=1 1\n"); /* The rate does not apply. */
+    has("m v=1 1\n");
     add_with_bookmark(&w, "", "b", "2");
     now_ns += 2 * KAP_HOUR;
     add(&w, "m v=2 2");
@@ -584,28 +583,7 @@ static void warns(const struct writer *w, const char *part)
     assert_true(!part || strstr(text.p, part));
 }
 
-TEST_WITH(points_above_the_rate_are_left_out_with_a_warning, begin, drop_test_dir)
-{
-    struct writer w;
-    open_log(&w, 1 << 30, 0);
-    add(&w, "m v=1 1");
-    warns(&w, NULL);
-    kap_input_log_note_gap(w.log, now_ns);
-    kap_input_log_leave_out(w.log, KAP_INPUT_LOG_BURST_POINTS + 2 * KAP_INPUT_LOG_POINTS_PER_SECOND);
-    now_ns += KAP_S;
-    assert_false(kap_input_log_is_accepting(w.log));
-    add(&w, "m v=2 2");
-    warns(&w, "more than 200000 arrive in a second");
-    assert_int_equal(kap_input_log_stats(w.log).complete_after_ns, INT64_MAX);
-    now_ns += KAP_MINUTE;
-    add(&w, "m v=3 3");
-    assert_int_equal(kap_input_log_stats(w.log).complete_after_ns, kap_input_log_stats(w.log).last_ns);
-    warns(&w, NULL);
-    has("m v=1 1\nm v=3 3\n");
-    close_log(&w);
-}
-
-TEST_WITH(a_hundred_thousand_points_a_second_are_within_the_rate, begin, drop_test_dir)
+TEST_WITH(no_rate_of_points_is_too_high_for_a_working_disk, begin, drop_test_dir)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     struct writer w;
@@ -614,10 +592,11 @@ TEST_WITH(a_hundred_thousand_points_a_second_are_within_the_rate, begin, drop_te
         kap_buf_addf(&lines, "m,h=%d v=1i 1\n", i);
     parse(&w, lines.p);
     for (int i = 0; i < 250; i++) {
-        kap_input_log_add(w.log, now_ns += KAP_S / 10, &w.batch, true);
+        kap_input_log_add(w.log, now_ns += KAP_MS, &w.batch, true);
         kap_input_log_flush(w.log);
     }
     assert_int_equal(kap_input_log_stats(w.log).points, 2500000);
+    warns(&w, NULL);
     close_log(&w);
 }
 
@@ -632,8 +611,11 @@ TEST_WITH(a_full_disk_costs_the_points_of_that_time, begin, drop_test_dir)
     limit_files(RLIM_INFINITY);
     warns(&w, "it cannot be written");
     assert_int_equal(kap_input_log_stats(w.log).left_out, 1);
-    now_ns += 2 * KAP_S;
+    assert_false(kap_input_log_is_accepting(w.log));
+    assert_int_equal(kap_input_log_stats(w.log).complete_after_ns, INT64_MAX);
+    now_ns += KAP_MINUTE;
     add(&w, "n v=4 4");
+    warns(&w, NULL);
     assert_int_equal(kap_input_log_stats(w.log).complete_after_ns, kap_input_log_stats(w.log).last_ns);
     close_log(&w);
     assert_int_equal(goes_on_with("m v=1 1\nn v=4 4\nm v=3 3\n"), 0);
