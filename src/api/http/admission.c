@@ -48,8 +48,6 @@ enum {
     MIN_QUEUE_LIMIT = 16,
     /* While the thread is behind, an overloaded queue admits one write after this many refusals. */
     REFUSALS_PER_WRITE = 64,
-    /* The most connections that libmicrohttpd accepts in one pass. */
-    MAX_ACCEPTS = 10,
     /* The highest limit for a database's pending writes: 250 typical writes of Telegraf, or 12 full batches. */
     MAX_PENDING_BYTES = 4 << 20,
     /* The lowest such limit, which also applies while the database is slow. */
@@ -419,7 +417,7 @@ static void serve_queue(struct kap_admission *a, struct kap_admission_queue *q, 
             q->refusals_in_a_row = 0;
             adapt_queue_limit(q, t);
             count_reader(a, t);
-            can_admit = a->previous_readers + a->readers < max_readers && a->accepted < MAX_ACCEPTS &&
+            can_admit = a->previous_readers + a->readers < max_readers && a->accepted < KAP_ACCEPTS_PER_PASS &&
                         !must_yield(a, q);
         } else {
             return;

@@ -314,9 +314,14 @@ static struct tcp_info read_tcp_info(int fd)
     return info;
 }
 
+int64_t kap_socket_get_data_age(int fd)
+{
+    return read_tcp_info(fd).tcpi_last_data_recv * KAP_MS;
+}
+
 int64_t kap_connection_get_data_age(const struct kap_connection *c)
 {
-    return read_tcp_info(c->fd).tcpi_last_data_recv * KAP_MS;
+    return kap_socket_get_data_age(c->fd);
 }
 
 int64_t kap_connection_take_accept_delay(struct kap_connection *c)

@@ -79,6 +79,7 @@ int64_t kap_connection_take_accept_delay(struct kap_connection *c);
 bool kap_connection_has_given_up(const struct kap_connection *c);
 /* Returns the nanoseconds since the client's latest data reached this machine, or 0 if that is unknown. */
 int64_t kap_connection_get_data_age(const struct kap_connection *c);
+int64_t kap_socket_get_data_age(int fd); /* Does the same for a socket that is not watched yet. */
 /* Sends the string `bytes`, unless it is NULL, and shuts the socket down before the library can respond. */
 void kap_connection_refuse(struct kap_connection *c, const char *bytes);
 /* Sets the stage and restarts its timeout. Call it for every piece of a body too. For KAP_CONNECTION_STREAM, `rq` is

@@ -1,10 +1,9 @@
-/* The event loop of an HTTP connection thread (http_thread.h). In each pass libmicrohttpd serves the ready sockets, the
- * periodic callbacks (watches) run, and queued writes are admitted (admission.h). Then the thread waits in poll(). */
+/* The event loop of an HTTP connection thread (http_thread.h). In each pass new clients are accepted (acceptor.h),
+ * libmicrohttpd serves the ready sockets, the periodic callbacks (watches) run, and queued writes are admitted
+ * (admission.h). Then the thread waits in poll(). */
 #include "api/http/http_thread.h"
 
 #include "api/http/admission.h"
-#include "base/daemon/problems.h"
-#include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/threads/thread.h"
 #include "base/threads/wakeups.h"
@@ -13,13 +12,11 @@
 
 #include <errno.h>
 #include <limits.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <stdbool.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 /* The interval of the watches, and the longest sleep while there are watches or queued writes. */
@@ -45,7 +42,7 @@ enum { MANY_CONNECTIONS = 32 };
 
 struct kap_http_thread {
     struct MHD_Daemon *daemon;
-    unsigned max_connections;
+    struct kap_acceptor *acceptor;
     pthread_t thread;
     /* An eventfd that interrupts the thread's poll(). */
     int wake;
@@ -68,10 +65,6 @@ struct kap_http_thread {
     uint64_t burst;
     bool is_in_burst, is_burst_awaited;
     struct kap_admission *admission;
-    /* The monotonic time at which to try accepting again after a shortage of descriptors, or 0 if there is none. */
-    int64_t resume_at_ns;
-    /* Until this monotonic time the library runs even without events, as it needs several passes to resume. */
-    int64_t polls_until_ns;
 };
 
 static _Thread_local struct kap_http_thread *current;
@@ -134,45 +127,14 @@ void kap_http_thread_classify_client(struct kap_client_pace *client, struct MHD_
         client->is_interactive = is_interactive;
 }
 
-void kap_http_thread_note_shortage(void)
-{
-    static const char text[] = "new HTTP connections have had to wait, because the server lacked file descriptors or "
-                               "memory: raise the limit of open files (LimitNOFILE, ulimit -n)";
-    current->resume_at_ns = kap_clock_mono(&kap_clock_system) + WATCH_MS * KAP_MS;
-    if (!kap_problem_is_open(KAP_PROBLEM_CONNECTIONS_WAIT, KAP_STR("")))
-        kap_log(KAP_LOG_WARN, "http", text);
-    kap_problem_raise(KAP_PROBLEM_CONNECTIONS_WAIT, KAP_STR(""), "%s", text);
-}
-
-/* After a shortage, the library accepts nothing until one of its connections closes, and agents keep theirs open for
- * ever. So this function gives it a connection whose other end is already closed. */
-static void resume_accepting(struct kap_http_thread *t)
-{
-    const struct sockaddr_in nobody = { .sin_family = AF_INET };
-    int ends[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0) {
-        kap_http_thread_note_shortage();
-        return;
-    }
-    close(ends[1]);
-    t->resume_at_ns = 0;
-    t->polls_until_ns = kap_clock_mono(&kap_clock_system) + 10 * KAP_S;
-    /* The library closes the socket, also after a failure. */
-    if (MHD_add_connection(t->daemon, ends[0], (const struct sockaddr *)&nobody, sizeof nobody) != MHD_YES)
-        kap_http_thread_note_shortage();
-}
-
 static unsigned count_connections(const struct kap_http_thread *t)
 {
     return MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
 }
 
-/* Returns for how many more milliseconds the thread should leave its sockets unread, or 0. It does so to gather writes,
- * and during a shortage without connections, in which the library would call accept() in a busy loop. */
+/* Returns for how many more milliseconds the thread should leave its sockets unread to gather writes, or 0. */
 static int compute_pause_ms(const struct kap_http_thread *t)
 {
-    if (t->resume_at_ns && count_connections(t) == 0)
-        return WATCH_MS;
     const int64_t left_ns = t->pause_until_ns ? t->pause_until_ns - kap_clock_mono(&kap_clock_system) : 0;
     if (left_ns <= 0 || !t->has_many_connections)
         return 0;
@@ -211,27 +173,34 @@ static void interrupt_pause(struct kap_http_thread *t)
         t->pause_until_ns = kap_clock_mono(&kap_clock_system);
 }
 
-/* Sleeps until a socket is ready, a timeout is due or the thread is woken. `library_fd` is the library's epoll
- * descriptor, which is ignored during a pause. */
-static void wait_for_work(struct kap_http_thread *t, int library_fd, bool has_queued_writes, int pause_ms)
+/* Returns the shorter of two timeouts of poll(), of which -1 is endless. */
+static int choose_shorter_timeout(int a_ms, int b_ms)
 {
-    struct pollfd fds[] = { { .fd = library_fd, .events = POLLIN }, { .fd = t->wake, .events = POLLIN } };
-    int ms = get_timeout_ms(t->daemon);
-    const bool is_resuming = t->resume_at_ns ||
-                             (t->polls_until_ns && kap_clock_mono(&kap_clock_system) < t->polls_until_ns);
-    if ((t->watches || has_queued_writes || is_resuming) && (ms < 0 || ms > WATCH_MS))
-        ms = WATCH_MS;
+    return a_ms < 0 || (b_ms >= 0 && b_ms < a_ms) ? b_ms : a_ms;
+}
+
+/* Sleeps until a socket is ready, a timeout is due or the thread is woken. `library_fd` is the library's epoll
+ * descriptor, which is ignored during a pause. Returns true if it has found that no new client waits. */
+static bool wait_for_work(struct kap_http_thread *t, int library_fd, bool has_queued_writes, int pause_ms)
+{
+    struct pollfd fds[] = { { .fd = library_fd, .events = POLLIN },
+                            { .fd = t->wake, .events = POLLIN },
+                            { .fd = kap_acceptor_get_descriptor(t->acceptor), .events = POLLIN } };
+    int ms = choose_shorter_timeout(get_timeout_ms(t->daemon), kap_acceptor_get_timeout_ms(t->acceptor));
+    if (t->watches || has_queued_writes)
+        ms = choose_shorter_timeout(ms, WATCH_MS);
     if (pause_ms && ms != 0) {
         ms = pause_ms;
         fds[0].fd = t->interactive_sockets;
     }
-    if (ms == 0 || poll(fds, KAP_COUNT(fds), ms) <= 0)
-        return;
+    if (ms == 0 || poll(fds, KAP_COUNT(fds), ms) < 0)
+        return false;
     if (pause_ms && fds[0].revents != 0)
         interrupt_pause(t);
     uint64_t count;
     if (fds[1].revents != 0)
         (void)!read(t->wake, &count, sizeof count);
+    return fds[2].revents == 0;
 }
 
 void kap_http_watch_begin(struct kap_http_thread *t, struct kap_http_watch *w)
@@ -269,18 +238,14 @@ static void *run_event_loop(void *arg)
 {
     struct kap_http_thread *t = current = arg;
     const int library_fd = MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+    bool is_listener_idle = false;
     while (!t->is_stopping) {
         const int64_t pause_until_ns = t->pause_until_ns;
         if (pause_until_ns && t->has_many_connections && !t->is_in_burst)
             begin_burst(t);
         kap_admission_begin_pass(t->admission);
-        if (t->resume_at_ns && kap_clock_mono(&kap_clock_system) >= t->resume_at_ns)
-            resume_accepting(t);
-        const bool was_full = count_connections(t) >= t->max_connections;
+        kap_acceptor_run_pass(t->acceptor, is_listener_idle);
         MHD_run(t->daemon);
-        /* At its limit the library stops polling the listener, and resumes that only in the pass after a close. */
-        if (was_full && count_connections(t) < t->max_connections)
-            wake_thread(t);
         t->has_many_connections = count_connections(t) >= MANY_CONNECTIONS;
         if (t->watches)
             call_watches(t);
@@ -291,8 +256,7 @@ static void *run_event_loop(void *arg)
          * for the rest of the pause, so that a cluster replicates them together with the next ones. */
         if (has_held_responses || !pause_ms || t->pause_until_ns != pause_until_ns)
             end_burst(t);
-        if (!has_held_responses)
-            wait_for_work(t, library_fd, has_queued_writes, pause_ms);
+        is_listener_idle = !has_held_responses && wait_for_work(t, library_fd, has_queued_writes, pause_ms);
     }
     end_burst(t);
     return NULL;
@@ -300,6 +264,7 @@ static void *run_event_loop(void *arg)
 
 static void thread_free(struct kap_http_thread *t)
 {
+    kap_acceptor_free(t->acceptor);
     MHD_stop_daemon(t->daemon);
     kap_admission_free(t->admission);
     if (t->wake >= 0)
@@ -309,17 +274,16 @@ static void thread_free(struct kap_http_thread *t)
     kap_free(t);
 }
 
-enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, unsigned max_connections, struct kap_http_thread **ret,
+enum kap_status kap_http_thread_start(const struct kap_acceptor_options *options, struct kap_http_thread **ret,
                                       struct kap_error *err)
 {
     struct kap_http_thread *t = KAP_NEW(struct kap_http_thread);
-    t->daemon = daemon;
-    t->max_connections = max_connections;
+    t->daemon = options->daemon;
+    t->acceptor = kap_acceptor_new(options);
     t->admission = kap_admission_new();
     t->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     t->interactive_sockets = epoll_create1(EPOLL_CLOEXEC);
-    const int listener = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_LISTEN_FD)->listen_fd;
-    const bool is_ready = t->wake >= 0 && t->interactive_sockets >= 0 && set_interactive(t, listener, true);
+    const bool is_ready = t->wake >= 0 && t->interactive_sockets >= 0;
     const int error = is_ready ? kap_thread_start(&t->thread, "http", run_event_loop, t) : errno;
     if (error != 0) {
         thread_free(t);
@@ -345,6 +309,11 @@ struct kap_http_thread *kap_http_thread_current(void)
 struct kap_admission *kap_http_thread_get_admission(const struct kap_http_thread *t)
 {
     return t->admission;
+}
+
+const struct kap_acceptor *kap_http_thread_get_acceptor(const struct kap_http_thread *t)
+{
+    return t->acceptor;
 }
 
 void kap_http_thread_resume(struct kap_http_thread *t, struct MHD_Connection *conn)

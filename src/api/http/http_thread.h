@@ -7,6 +7,7 @@
 #ifndef KAP_API_HTTP_HTTP_THREAD_H
 #define KAP_API_HTTP_HTTP_THREAD_H
 
+#include "api/http/acceptor.h"
 #include "base/error.h"
 
 #include <microhttpd.h>
@@ -14,9 +15,9 @@
 
 struct kap_http_thread;
 
-/* Starts a thread for `daemon`, which must use epoll and have no thread of its own. Takes ownership of `daemon`, even
- * on failure (KAP_EIO). `max_connections` is the daemon's limit. */
-enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, unsigned max_connections, struct kap_http_thread **ret,
+/* Starts a thread for `options->daemon`, which must use epoll and have no thread of its own. Takes ownership of that
+ * daemon, even on failure (KAP_EIO). */
+enum kap_status kap_http_thread_start(const struct kap_acceptor_options *options, struct kap_http_thread **ret,
                                       struct kap_error *err);
 
 /* Stops the thread, closes its connections and frees `t`. No connection may be suspended. */
@@ -50,10 +51,6 @@ uint64_t kap_http_thread_await_burst(struct kap_http_thread *t);
 /* Returns true until the burst with this number has ended. */
 bool kap_http_thread_is_in_burst(const struct kap_http_thread *t, uint64_t burst);
 
-/* Reports that the library could not accept a connection for lack of file descriptors or memory. The thread raises a
- * problem, and accepts connections again when the shortage is over. Call it on the connection thread. */
-void kap_http_thread_note_shortage(void);
-
 /* Resumes a suspended connection of `t`, and wakes the thread. Any thread may call it. */
 void kap_http_thread_resume(struct kap_http_thread *t, struct MHD_Connection *conn);
 
@@ -69,5 +66,6 @@ void kap_http_watch_begin(struct kap_http_thread *t, struct kap_http_watch *w);
 void kap_http_watch_end(struct kap_http_watch *w); /* Does nothing if the watch is inactive. */
 
 struct kap_admission *kap_http_thread_get_admission(const struct kap_http_thread *t);
+const struct kap_acceptor *kap_http_thread_get_acceptor(const struct kap_http_thread *t);
 
 #endif

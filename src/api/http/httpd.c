@@ -26,7 +26,6 @@
 #include "base/version.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdatomic.h>
@@ -631,6 +630,9 @@ static enum MHD_Result on_headers_complete(struct kap_request *rq, const char *u
     kap_httpd_route_request(rq);
     if (check_origin(rq))
         (void)run_access_check(rq, false);
+    /* Clients that wait for a handshake cannot name their database, so those that get through stand for them. */
+    if (kap_acceptor_is_overloaded(kap_http_thread_get_acceptor(rq->thread)))
+        kap_request_report_overload(rq);
     const char *length = kap_request_header(rq, "Content-Length");
     int64_t n;
     if (rq->route == NULL || length == NULL || !kap_str_to_i64(kap_str(length), &n))
@@ -748,8 +750,6 @@ static void log_library_message(void *ctx, const char *fmt, va_list ap)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_buf_vaddf(&b, fmt, ap);
-    if (strstr(fmt, "system resource limit")) /* The library has no other way to report this. */
-        kap_http_thread_note_shortage();
     if (b.n)
         kap_header_limit_note_message(kap_httpd_stats(ctx), b.p);
     kap_log(KAP_LOG_DEBUG, "http", "connection", kap_kv_n("err", kap_str_trim(kap_buf_str(&b))));
@@ -837,11 +837,11 @@ static unsigned get_thread_share(const struct kap_httpd *h)
     return (h->options.max_connections + h->options.threads - 1) / h->options.threads;
 }
 
-/* Creates the library's daemon for one connection thread. The daemon takes ownership of `listener`. */
-static struct MHD_Daemon *new_daemon(struct kap_httpd *h, int listener)
+/* Creates the library's daemon for one connection thread. */
+static struct MHD_Daemon *new_daemon(struct kap_httpd *h)
 {
     struct MHD_OptionItem tls[3] = { { MHD_OPTION_END, 0, NULL } };
-    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG;
+    unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG;
     if (h->options.https) {
         flags |= MHD_USE_TLS;
         tls[0] = (struct MHD_OptionItem){ MHD_OPTION_HTTPS_CERT_CALLBACK, 0,
@@ -854,24 +854,24 @@ static struct MHD_Daemon *new_daemon(struct kap_httpd *h, int listener)
     const unsigned share = get_thread_share(h);
     /* The increment lets the library read a body into as much of the buffer as possible, which saves system calls. */
     const size_t buffer_bytes = kap_header_limit_compute_buffer(h->options.max_header_bytes);
-    return MHD_start_daemon(flags, 0, should_accept, h, handle_request, h, MHD_OPTION_EXTERNAL_LOGGER,
-                            log_library_message, h, MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_CONNECTION_LIMIT,
-                            share, MHD_OPTION_CONNECTION_MEMORY_LIMIT, buffer_bytes,
-                            MHD_OPTION_CONNECTION_MEMORY_INCREMENT, buffer_bytes, MHD_OPTION_CONNECTION_TIMEOUT,
-                            (unsigned)IDLE_SECONDS, MHD_OPTION_URI_LOG_CALLBACK, on_request_begin, h,
-                            MHD_OPTION_NOTIFY_COMPLETED, on_request_end, h, MHD_OPTION_NOTIFY_CONNECTION,
-                            on_connection_change, h, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+    return MHD_start_daemon(
+        flags, 0, should_accept, h, handle_request, h, MHD_OPTION_EXTERNAL_LOGGER, log_library_message, h,
+        MHD_OPTION_CONNECTION_LIMIT, share, MHD_OPTION_CONNECTION_MEMORY_LIMIT, buffer_bytes,
+        MHD_OPTION_CONNECTION_MEMORY_INCREMENT, buffer_bytes, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS,
+        MHD_OPTION_URI_LOG_CALLBACK, on_request_begin, h, MHD_OPTION_NOTIFY_COMPLETED, on_request_end, h,
+        MHD_OPTION_NOTIFY_CONNECTION, on_connection_change, h, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
 }
 
-/* Starts one connection thread. All threads accept from the same socket, each through its own descriptor. The library
- * closes that descriptor, in most cases even if it fails to start, so it is never closed here. */
+/* Starts one connection thread. All threads accept from the same socket. */
 static enum kap_status start_thread(struct kap_httpd *h, struct kap_error *err)
 {
-    const int listener = fcntl(h->listener, F_DUPFD_CLOEXEC, 0);
-    struct MHD_Daemon *daemon = listener < 0 ? NULL : new_daemon(h, listener);
-    if (daemon == NULL)
+    const struct kap_acceptor_options options = { .daemon = new_daemon(h),
+                                                  .listener = h->listener,
+                                                  .max_connections = get_thread_share(h),
+                                                  .uses_tls = h->options.https };
+    if (options.daemon == NULL)
         return kap_fail(err, KAP_EIO, "cannot serve HTTP on %s", h->address);
-    KAP_TRY(kap_http_thread_start(daemon, get_thread_share(h), &h->threads[h->nthreads], err));
+    KAP_TRY(kap_http_thread_start(&options, &h->threads[h->nthreads], err));
     h->nthreads++;
     return KAP_OK;
 }

@@ -1,4 +1,5 @@
 sources += files(
+    'acceptor.c',
     'admission.c',
     'bodies.c',
     'body_values.c',

@@ -342,8 +342,9 @@ KIND(LOG_LINES_DROPPED, "LogLinesDropped", "", MEMBER, WARNING, 0, 0, 60,
 KIND(CONNECTIONS_WAIT, "ConnectionsWait", "", MEMBER, CRITICAL, 0, 0, 60,
      "{host} [is/was] short of connections",
      "In the last minute, nearly all [HTTP connections](../reference/files.md#limits) were in use, so that clients "
-     "had to reconnect. Or the server lacked file descriptors or memory to accept one.",
-     "Raise the limit of open files, with `LimitNOFILE` or `ulimit -n`, or raise `[http] max-connections`.")
+     "had to reconnect. Or the server lacked file descriptors, memory or the time for TLS handshakes to accept them.",
+     "Raise the limit of open files, with `LimitNOFILE` or `ulimit -n`, or raise `[http] max-connections`. For "
+     "handshakes, use a certificate with an ECDSA key.")
 KIND(SHADOW_MODE, "ShadowMode", "", MEMBER, ERROR, 0, NEVER, POLLED,
      "{host} [is/was] in shadow mode",
      "The server sends nothing during a [trial](../start/migration.md#a-trial-beside-production).",

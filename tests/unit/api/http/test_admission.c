@@ -284,7 +284,7 @@ static void admit_one_after(int64_t ns)
 {
     pass_time(ns);
     commit_writes(1);
-    for (int i = 0; i < MAX_ACCEPTS; i++)
+    for (int i = 0; i < KAP_ACCEPTS_PER_PASS; i++)
         kap_admission_count_connection(world.admission);
     pass_time(0);
 }

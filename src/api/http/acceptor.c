@@ -1,0 +1,167 @@
+/* Implements acceptor.h, which decides in which order new HTTP connections are served. */
+#include "api/http/acceptor.h"
+
+#include "api/http/connections.h"
+#include "base/daemon/problems.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/clock.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* After a lack of descriptors or memory, the next attempt to accept follows after this time. */
+enum { RETRY_MS = 200 };
+/* Deferring connections is a problem once it has lasted this long, which the agents after a restart do not need. */
+#define PROBLEM_AFTER_NS KAP_MINUTE
+
+struct kap_acceptor {
+    struct kap_acceptor_options options;
+    /* The deferred connections, oldest first, in the form in which poll() finds those that their clients have left. */
+    struct pollfd *deferred;
+    size_t ndeferred, deferred_capacity;
+    /* The monotonic time since which connections have been deferred without a break. */
+    int64_t deferring_since_ns;
+    /* The monotonic time at which to accept again after a shortage, or 0 if there is none. */
+    int64_t retry_at_ns;
+};
+
+static int64_t read_mono(void)
+{
+    return kap_clock_mono(&kap_clock_system);
+}
+
+static void report_waiting(const char *text)
+{
+    if (!kap_problem_is_open(KAP_PROBLEM_CONNECTIONS_WAIT, KAP_STR("")))
+        kap_log(KAP_LOG_WARN, "http", text);
+    kap_problem_raise(KAP_PROBLEM_CONNECTIONS_WAIT, KAP_STR(""), "%s", text);
+}
+
+/* Returns how many further connections the thread may have. */
+static size_t count_free_places(const struct kap_acceptor *a)
+{
+    const size_t used = a->ndeferred +
+                        MHD_get_daemon_info(a->options.daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
+    return used < a->options.max_connections ? a->options.max_connections - used : 0;
+}
+
+/* --- Deferred connections --- */
+
+static void defer_connection(struct kap_acceptor *a, int fd)
+{
+    if (a->ndeferred == 0)
+        a->deferring_since_ns = read_mono();
+    KAP_GROW(a->deferred, a->deferred_capacity, a->ndeferred + 1);
+    a->deferred[a->ndeferred++] = (struct pollfd){ .fd = fd, .events = POLLRDHUP };
+}
+
+/* Closes the deferred connections whose clients have left. Without a handshake, these have sent no request. */
+static void close_abandoned_connections(struct kap_acceptor *a)
+{
+    if (poll(a->deferred, a->ndeferred, 0) <= 0)
+        return;
+    size_t kept = 0;
+    for (size_t i = 0; i < a->ndeferred; i++) {
+        if (a->deferred[i].revents)
+            close(a->deferred[i].fd);
+        else
+            a->deferred[kept++] = a->deferred[i];
+    }
+    a->ndeferred = kept;
+}
+
+/* Passes the newest deferred connection to the library, as its client is the most likely one to wait for the end. */
+static void resume_newest_connection(struct kap_acceptor *a)
+{
+    assert(a->ndeferred > 0);
+    const int fd = a->deferred[--a->ndeferred].fd;
+    struct sockaddr_storage address;
+    socklen_t size = sizeof address;
+    if (getpeername(fd, (struct sockaddr *)&address, &size) == 0)
+        (void)MHD_add_connection(a->options.daemon, fd, (struct sockaddr *)&address, size);
+    else
+        close(fd);
+}
+
+/* --- New connections --- */
+
+static void note_failed_accept(struct kap_acceptor *a, int error)
+{
+    if (error != EMFILE && error != ENFILE && error != ENOMEM && error != ENOBUFS)
+        return;
+    a->retry_at_ns = read_mono() + RETRY_MS * KAP_MS;
+    report_waiting("new HTTP connections have had to wait, because the server lacked file descriptors or memory: "
+                   "raise the limit of open files (LimitNOFILE, ulimit -n)");
+}
+
+/* Takes connections from the listen queue, and returns how many of them the library has got. */
+static unsigned accept_connections(struct kap_acceptor *a)
+{
+    unsigned passed = 0;
+    a->retry_at_ns = 0;
+    for (size_t places = count_free_places(a); places > 0 && passed < KAP_ACCEPTS_PER_PASS; places--) {
+        struct sockaddr_storage address;
+        socklen_t size = sizeof address;
+        const int fd = accept4(a->options.listener, (struct sockaddr *)&address, &size, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        if (fd < 0) {
+            note_failed_accept(a, errno);
+            break;
+        }
+        if (a->options.uses_tls && kap_socket_get_data_age(fd) >= KAP_CONNECTION_PATIENCE_NS) {
+            defer_connection(a, fd);
+        } else {
+            /* The library closes the socket, also after a failure. */
+            (void)MHD_add_connection(a->options.daemon, fd, (struct sockaddr *)&address, size);
+            passed++;
+        }
+    }
+    return passed;
+}
+
+void kap_acceptor_run_pass(struct kap_acceptor *a, bool is_listener_idle)
+{
+    const bool should_accept = a->retry_at_ns ? read_mono() >= a->retry_at_ns : !is_listener_idle;
+    unsigned passed = should_accept ? accept_connections(a) : 0;
+    if (a->ndeferred == 0)
+        return;
+    if (read_mono() - a->deferring_since_ns >= PROBLEM_AFTER_NS)
+        report_waiting("more HTTPS clients connect than the server can complete TLS handshakes for: use a certificate "
+                       "with an ECDSA key, let clients keep their connections, or add processors");
+    close_abandoned_connections(a);
+    for (; passed < KAP_ACCEPTS_PER_PASS && a->ndeferred > 0; passed++)
+        resume_newest_connection(a);
+}
+
+int kap_acceptor_get_descriptor(const struct kap_acceptor *a)
+{
+    return a->retry_at_ns || count_free_places(a) == 0 ? -1 : a->options.listener;
+}
+
+int kap_acceptor_get_timeout_ms(const struct kap_acceptor *a)
+{
+    return a->ndeferred ? 0 : a->retry_at_ns ? RETRY_MS : -1;
+}
+
+bool kap_acceptor_is_overloaded(const struct kap_acceptor *a)
+{
+    return a->ndeferred && read_mono() - a->deferring_since_ns >= KAP_CONNECTION_PATIENCE_NS;
+}
+
+struct kap_acceptor *kap_acceptor_new(const struct kap_acceptor_options *options)
+{
+    struct kap_acceptor *a = KAP_NEW(struct kap_acceptor);
+    a->options = *options;
+    return a;
+}
+
+void kap_acceptor_free(struct kap_acceptor *a)
+{
+    for (size_t i = 0; i < a->ndeferred; i++)
+        close(a->deferred[i].fd);
+    kap_free(a->deferred);
+    kap_free(a);
+}
