@@ -137,6 +137,8 @@ struct kap_batches {
     int64_t highest_ns;
     /* Monotonic time at which the wall clock was last near `highest_ns`. */
     int64_t was_highest_ns;
+    /* The wall clock times before and after its latest step ahead, or 0 if it has been set back since. */
+    int64_t stepped_from_ns, stepped_to_ns;
     /* Number of times that the wall clock was set back. */
     unsigned set_backs;
     /* The latest tick whose query has completed, over all tasks. */

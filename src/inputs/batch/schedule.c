@@ -137,6 +137,10 @@ static void rewind_schedule(struct scheduled_query *a, int64_t now_ns)
 static void check_clock(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
 {
     void *first;
+    if (b->highest_ns && now_ns - b->highest_ns > mono_ns - b->was_highest_ns + SET_BACK_NS) {
+        b->stepped_from_ns = b->highest_ns;
+        b->stepped_to_ns = now_ns;
+    }
     b->highest_ns = KAP_MAX(b->highest_ns, now_ns);
     if (b->highest_ns - now_ns < SET_BACK_NS) {
         b->was_highest_ns = mono_ns;
@@ -145,7 +149,11 @@ static void check_clock(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
     if (kap_engine_is_ordered(b->opt.engine) && mono_ns - b->was_highest_ns < SETTLED_NS)
         return;
     /* Include the ticks that have passed while waiting for SETTLED_NS. */
-    const int64_t set_to_ns = kap_engine_is_ordered(b->opt.engine) ? now_ns - SETTLED_NS : now_ns;
+    int64_t set_to_ns = kap_engine_is_ordered(b->opt.engine) ? now_ns - SETTLED_NS : now_ns;
+    /* If this corrects a step ahead, the ticks since that step were skipped, or queried before their data existed. */
+    if (set_to_ns < b->stepped_to_ns)
+        set_to_ns = KAP_MIN(set_to_ns, b->stepped_from_ns);
+    b->stepped_from_ns = b->stepped_to_ns = 0;
     b->set_backs++;
     b->highest_ns = now_ns;
     b->done_ns = KAP_MIN(b->done_ns, set_to_ns);

@@ -197,6 +197,24 @@ TEST(late_ticks_are_asked_for_one_after_the_other)
     close_all();
 }
 
+TEST(the_ticks_during_a_wrong_clock_are_asked_for_after_its_correction)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
+    atomic_store(&now_ns, at("2020-01-01T00:00:10Z"));
+    (void)wait_for(1);
+    atomic_fetch_sub(&set_back_ns, KAP_HOUR);
+    atomic_store(&now_ns, at("2020-01-01T01:00:11Z"));
+    (void)wait_for(11);
+    atomic_store(&now_ns, at("2020-01-01T00:00:31Z"));
+    atomic_fetch_add(&set_back_ns, KAP_HOUR);
+    (void)wait_for(13);
+    asked(11, "00:00:20");
+    asked(12, "00:00:30");
+    close_all();
+}
+
 static void *await_announcement(const char *time)
 {
     atomic_store(&now_ns, at(time));
