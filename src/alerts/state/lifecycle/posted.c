@@ -280,11 +280,14 @@ static int64_t get_previous_end(struct kap_topics *ts, const struct kap_active_a
 
 /* Returns whether a post whose end has passed by the receiver's clock still repeats the alert. A sender resolves an
  * alert by bringing its end forward, so a later end shows that one of the clocks is wrong. The exception is a prompt
- * resolution of an alert that has outlived its end, as after a downtime of the server. */
+ * resolution of an alert that has outlived its end, as after a downtime of the server. Posts to several members may
+ * overtake each other, so a late one must bring the end forward clearly. */
 static bool postpones_end(const struct kap_topics *ts, const struct kap_post *p, int64_t previous_ns)
 {
     const bool is_prompt = (uint64_t)p->ev->time_ns - (uint64_t)p->ends_ns <= PROMPT_RESOLUTION_NS;
-    return p->ends_ns >= previous_ns && !(is_prompt && previous_ns <= kap_clock_wall(ts->opts.clock));
+    if (!is_prompt)
+        return !is_clearly_before(p->ends_ns, previous_ns);
+    return p->ends_ns >= previous_ns && previous_ns > kap_clock_wall(ts->opts.clock);
 }
 
 /* Gives the sender time for its next post, and stores the new end, with which that post is compared. If the row has no
@@ -359,20 +362,20 @@ static bool has_waited_since_before(const struct kap_topics *ts, const struct ka
            (kap_absence_has_delayed(ts, p->ev->time_ns) || is_clearly_before(now_ns - p->waited_ns, time_ns));
 }
 
-/* Returns whether a firing post has waited while its alert was ended, so that it must not open the alert again. Against
- * an expiry, it counts as long as its own end has not passed. A user's end has the time of its execution and not of its
- * arrival, so it counts only if it was executed while the post was out of reach. */
+/* Returns whether a firing post has waited while its alert was ended, so that it must not open the alert again. It
+ * never counts once its own end has passed, and until then it counts against an expiry. A user's end has the time of
+ * its execution and not of its arrival, so it counts only if it was executed while the post was out of reach. */
 static bool precedes_end(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p)
 {
     const int64_t ended_ns = o ? get_latest_arrival(ts, o) : 0;
     if (!o || !is_clearly_before(p->ev->time_ns, ended_ns))
         return false;
+    if (p->ends_ns <= kap_clock_wall(ts->opts.clock))
+        return true;
     struct kap_event *end = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
     const bool has_expired = kap_event_has_expired(end), is_by_user = kap_event_is_closed(end);
     kap_event_unref(end);
-    if (has_expired)
-        return p->ends_ns <= kap_clock_wall(ts->opts.clock);
-    return has_waited_since_before(ts, p, KAP_MIN(ended_ns, o->timestamps.reached_ns[KAP_LEVEL_OK])) &&
+    return !has_expired && has_waited_since_before(ts, p, KAP_MIN(ended_ns, o->timestamps.reached_ns[KAP_LEVEL_OK])) &&
            (!is_by_user || kap_absence_has_delayed(ts, ended_ns));
 }
 

@@ -38,6 +38,8 @@ struct admission {
     enum kap_memory_pressure pressure;
     /* The number of alerts that were refused for lack of memory. */
     size_t nrefused;
+    /* A user has ended one of the alerts while the request waited. */
+    bool is_outdated;
 };
 
 /* --- One alert --- */
@@ -167,6 +169,8 @@ static enum kap_status read_alert(const struct kap_api *api, const struct admiss
 
 /* The time in which a cell ends an alert that a user has ended at its top. */
 #define FOLLOWING_NS (30 * KAP_S)
+/* Requests that have waited together are executed within this time. */
+#define ORDER_MARGIN_NS (2 * KAP_S)
 
 /* Returns whether a cell repeats an alert that a user has ended here. The cell needs some seconds to learn of that
  * (server/kafka/top_sync.h). A new failure has a later start. A repetition after FOLLOWING_NS shows that the cell has
@@ -182,6 +186,18 @@ static bool repeats_ended_alert(const struct kap_api *api, const struct posted *
            alert->starts_ns <= state.time_ns - state.duration_ns;
 }
 
+/* Returns whether a user has ended the alert while its firing post waited at this member. An end of the last moments
+ * may have waited too, and may be the older statement. */
+static bool precedes_end_by_user(const struct kap_api *api, const struct kap_event *ev, int64_t arrived_ns)
+{
+    const int64_t settled_ns = kap_clock_wall(api->clock) - ORDER_MARGIN_NS;
+    struct kap_event_state state;
+    return ev->level != KAP_LEVEL_OK && arrived_ns < settled_ns &&
+           kap_topics_get_state(api->topics, ev->topic, ev->id, &state, ev->arena) && state.level == KAP_LEVEL_OK &&
+           kap_labels_find_ending_user(ev->id, state.message).n && arrived_ns < state.time_ns &&
+           state.time_ns < settled_ns;
+}
+
 /* Parses one alert and sends it to the leader, without waiting. */
 static enum kap_status submit_alert(const struct kap_api *api, struct admission *limits, json_t *json, int64_t now_ns,
                                     struct kap_error *err)
@@ -193,7 +209,9 @@ static enum kap_status submit_alert(const struct kap_api *api, struct admission 
         limits->nrefused += st != KAP_OK;
     }
     KAP_AUTO_BUF struct kap_buf command = { 0 };
-    if (st == KAP_OK && !repeats_ended_alert(api, &alert, now_ns)) {
+    if (st == KAP_OK && precedes_end_by_user(api, alert.event, now_ns)) {
+        limits->is_outdated = true;
+    } else if (st == KAP_OK && !repeats_ended_alert(api, &alert, now_ns)) {
         kap_expired_posts_check(alert.event, alert.starts_ns, alert.ends_ns, kap_clock_mono(api->clock));
         kap_command_post(alert.event, alert.starts_ns, alert.ends_ns, &command);
         kap_alerts_send_command(api->alerts, kap_buf_str(&command));
@@ -300,6 +318,9 @@ static void submit_and_respond(const struct kap_api *api, struct kap_request *rq
     submit_alerts(api, &limits, alerts, kap_request_get_delay_ns(rq), &errors);
     if (!kap_alerts_await_commands(api->alerts))
         kap_alertmanager_refuse_invalid(rq, 503, 503, "the leader of the cluster has not confirmed the alerts yet");
+    else if (limits.is_outdated)
+        kap_alertmanager_refuse_invalid(
+            rq, 503, 503, "a user has ended an alert while the request waited; repeat it if the alert still fires");
     else if (errors.n)
         kap_alertmanager_refuse(rq, limits.nrefused ? 429 : 400, errors.p); /* The other alerts were accepted. */
     else

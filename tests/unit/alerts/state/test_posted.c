@@ -569,6 +569,29 @@ WORLD_TEST(posts_that_seem_expired_keep_their_alert_open_until_one_brings_its_en
     SENT(w, "log:OK");
 }
 
+WORLD_TEST(posts_that_seem_expired_and_overtake_each_other_end_no_alert)
+{
+    add_handler(w, "log", "");
+    repeat_with_right_clock(w, 1);
+    step_clock(w, KAP_HOUR);
+    repeat_with_right_clock(w, 1);
+    post_with_times(w, START_NS, world_mono_time(w) + 4 * KAP_MINUTE - KAP_MS);
+    SENT(w, "log:CRITICAL");
+}
+
+WORLD_TEST(a_post_that_has_expired_while_waiting_does_not_reopen_a_resolved_alert)
+{
+    add_handler(w, "log", "");
+    post_expiring(w, KAP_MINUTE);
+    const int64_t ends_ns = w->now_ns + KAP_MINUTE;
+    struct kap_event *waiting = make_expiring(w, "t", KAP_MINUTE);
+    advance(w, 10 * KAP_S);
+    post_expiring(w, 0);
+    advance(w, KAP_MINUTE);
+    post_event(w, waiting, ends_ns);
+    SENT(w, "log:CRITICAL log:OK");
+}
+
 WORLD_TEST(an_alert_expires_in_time_after_the_clock_was_corrected)
 {
     add_handler(w, "log", "");
