@@ -37,6 +37,7 @@ class Host:
         self.folder = pathlib.Path(folder) / name
         self.folder.mkdir()
         self.process = None
+        self.account = []  # The words that make a command run as another account.
         etc = self.folder / 'etc'
         etc.mkdir(parents=True)
         known = hosts | {name: own}
@@ -48,7 +49,7 @@ class Host:
                                                     '[load]\n  enabled = false\n[[influxdb]]\n  enabled = false\n')
 
     def command(self, *args):
-        return [*enter_host(self.netns, self.folder / 'etc'), *map(str, args)]
+        return [*enter_host(self.netns, self.folder / 'etc'), *self.account, *map(str, args)]
 
     def start(self):
         self.process = subprocess.Popen(self.command(BUILD / 'cmd/kapacitord', '-config', self.folder / 'kapacitor.conf'),
@@ -201,6 +202,13 @@ class Guide(Hosts):
         self.assertNotIn(ids['serverA'][0], self.list(b))
         self.assertIn(f'Cluster ID: {ids["serverA"][0]}', self.list(a))
         self.assertIn('State: uninitialized', self.list(a))
+
+    @requires('root')
+    def test_the_guide_as_an_ordinary_user(self):
+        for host in self.hosts:  # The capability lets the account use a build in a private folder. It does not make it root.
+            host.account = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups', '--inh-caps=+dac_override', '--ambient-caps=+dac_override']
+            os.chown(host.folder, 65534, 65534)
+        self.test_the_guide()
 
     def restart_is_a_rejoin(self, a, b, ids):
         b.stop()

@@ -9,6 +9,7 @@ import contextlib
 import copy
 import functools
 import http.client
+import itertools
 import os
 import pathlib
 import re
@@ -133,18 +134,34 @@ class Upgrade(unittest.TestCase):
         wait_for(f'{member.hostname} says Health: ok', lambda: member.client('kapacitor-ctl', 'status'), 30)
 
     def replace_members(self, before_stop=lambda member: None):
-        """Data flow all the time."""
+        """Data and posted alerts flow all the time, from senders that have no credentials."""
         members, done = self.cluster.members, threading.Event()
-        lines = []
+        lines, statuses, posted = [], set(), []
+        pager = self.enterContext(contextlib.closing(Sink()))
+        members[0].post('/alerts/topics/posted/handlers', {'id': 'pager', 'kind': 'post', 'options': {'url': pager.url}})
+
+        def send_anonymously(member, path, body):
+            """Returns whether the request was accepted. With the header of a proxy, a local sender is a stranger."""
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                statuses.add(status := member.request('POST', path, body, {'X-Forwarded-For': '192.0.2.1'})[0])
+                return status // 100 == 2
+            return False
+
+        def post_alerts():
+            """As a script that tries the members in turn, and posts each alert only until one has accepted it."""
+            for member in itertools.cycle(members):
+                if done.wait(0.2):
+                    return
+                if send_anonymously(member, '/api/v2/alerts', [{'labels': {'alertname': (name := f'p{len(posted)}'), 'topic': 'posted'}}]):
+                    posted.append(name)
 
         def write(member):
             """As an output of Telegraf: it keeps what the member has not accepted."""
             accepted = 0
             while not done.is_set() or accepted < len(lines):
                 batch = lines[accepted:]
-                with contextlib.suppress(OSError, http.client.HTTPException):
-                    if batch and member.request('POST', '/kapacitor/v1/write?db=d&rp=r&precision=s', '\n'.join(batch))[0] == 204:
-                        accepted += len(batch)
+                if batch and send_anonymously(member, '/kapacitor/v1/write?db=d&rp=r&precision=s', '\n'.join(batch)):
+                    accepted += len(batch)
                 time.sleep(0.05)
 
         def gather():
@@ -159,7 +176,8 @@ class Upgrade(unittest.TestCase):
         self.send(5)
         self.wait_defined(members[-1].start(), 'sum')
         self.wait_healthy(members[-1])
-        threads = [threading.Thread(target=gather, daemon=True), *(threading.Thread(target=write, args=(m,), daemon=True) for m in members)]
+        threads = [*(threading.Thread(target=work, daemon=True) for work in (gather, post_alerts)),
+                   *(threading.Thread(target=write, args=(m,), daemon=True) for m in members)]
         for thread in threads:
             thread.start()
         for member in members:
@@ -173,6 +191,8 @@ class Upgrade(unittest.TestCase):
         done.set()
         for thread in threads:
             thread.join()
+        self.assertLessEqual(statuses, {200, 204, 503}, 'Senders drop their data after other statuses.')
+        wait_equal('each posted alert pages', lambda: set(posted) - {d.event['id'] for d in pager.all()}, set())
         self.wait_all()
         for member in members:
             self.wait_defined(member, 'sum')
