@@ -89,10 +89,11 @@ static enum load_result load_file(const struct kap_seglog *log, struct kap_segme
     const bool is_intact_so_far = has_valid_start && r->skipped == 0;
     if (is_intact_so_far && r->end == KAP_SEGMENT_ENDS)
         return IS_INTACT;
-    if (!is_intact_so_far || r->end != KAP_SEGMENT_IS_TORN)
+    const bool is_unwritten = r->end == KAP_SEGMENT_IS_UNWRITTEN && s == &log->v[log->n - 1];
+    if (!is_intact_so_far || (r->end != KAP_SEGMENT_IS_TORN && !is_unwritten))
         kap_damage_copy(path, "the records in %zu of its %zu bytes are lost, %zu records were kept",
                         (size_t)(r->skipped + s->bytes - r->at), (size_t)s->bytes, (size_t)s->items);
-    else if (reports_end && !kap_may_be_interrupted(s->bytes))
+    else if (reports_end && !is_unwritten && !kap_may_be_interrupted(s->bytes))
         kap_damage_copy(path, "it ends early: %zu records were kept, later ones are lost", (size_t)s->items);
     if (s->items == 0)
         return HAS_NO_RECORDS;

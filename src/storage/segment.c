@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 enum { READ_AHEAD_BYTES = 8 << 10 }; /* Bytes that are read ahead beyond those requested. */
+enum { PAGE_BYTES = 4096 };
 
 /* --- File names --- */
 
@@ -170,12 +171,25 @@ static enum kap_segment_end read_record(struct kap_segment_reader *r, uint64_t a
     return ret->bytes.n == n && r->format->is_intact(ret->bytes) ? KAP_SEGMENT_CONTINUES : KAP_SEGMENT_IS_DAMAGED;
 }
 
+static bool is_rest_unwritten(struct kap_segment_reader *r)
+{
+    static const char zeros[PAGE_BYTES];
+    if (r->at >= r->bytes || r->at / PAGE_BYTES != (r->bytes - 1) / PAGE_BYTES)
+        return false;
+    const struct kap_str rest = kap_segment_bytes(r, r->at, PAGE_BYTES);
+    return memcmp(rest.p, zeros, rest.n) == 0;
+}
+
 bool kap_segment_next(struct kap_segment_reader *r, struct kap_segment_record *ret)
 {
     if (r->end != KAP_SEGMENT_CONTINUES)
         return false;
     uint64_t at = r->at;
     r->end = read_record(r, at, ret);
+    if (r->end != KAP_SEGMENT_CONTINUES && is_rest_unwritten(r)) {
+        r->end = KAP_SEGMENT_IS_UNWRITTEN;
+        return false;
+    }
     /* The length in a damaged record cannot be trusted, so the search tries each following byte. */
     while (r->end != KAP_SEGMENT_CONTINUES && !r->format->is_ordered && ++at < r->bytes)
         if (read_record(r, at, ret) == KAP_SEGMENT_CONTINUES)

@@ -65,6 +65,8 @@ enum kap_segment_end {
     KAP_SEGMENT_ENDS,
     /* The file ends within a record, or within the first line. */
     KAP_SEGMENT_IS_TORN,
+    /* Only zeros follow, within one page. A power cut leaves them if the file's size was synced before its data. */
+    KAP_SEGMENT_IS_UNWRITTEN,
     KAP_SEGMENT_IS_DAMAGED,
     /* The first line names another version of the format. */
     KAP_SEGMENT_IS_FOREIGN,

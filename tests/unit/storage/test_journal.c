@@ -309,6 +309,25 @@ TEST(a_write_that_a_kill_has_interrupted_is_no_damage)
     assert_int_equal(reports, 0);
 }
 
+TEST(zeros_that_a_power_cut_has_left_in_the_last_page_are_no_damage)
+{
+    static const off_t sizes[] = { FILE_BYTES + 5, FILE_BYTES + RECORD_BYTES, 4096 };
+    for (size_t i = 0; i < KAP_COUNT(sizes); i++) {
+        size_t reports = 0;
+        KAP_AUTO_FREE char *path = fill_file();
+        assert_int_equal(truncate(path, sizes[i]), 0);
+        for (size_t again = 0; again < 2; again++) {
+            struct kap_journal *j = open_with_clock(0);
+            assert_int_equal(newest_first(j)->n, RECORDS + again);
+            add(j, 100, 101);
+            kap_journal_close(j);
+        }
+        kap_damage_each(count_report, &reports);
+        kap_damage_begin(NULL);
+        assert_int_equal(reports, 0);
+    }
+}
+
 static void pass(struct kap_journal *j, int64_t ns)
 {
     wall_ns += ns;
