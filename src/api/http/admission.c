@@ -432,6 +432,11 @@ void kap_admission_begin_pass(struct kap_admission *a)
     a->lag_ns = 0;
 }
 
+bool kap_admission_has_waited_unread(const struct kap_request *rq)
+{
+    return rq->ticket.is_thread_behind;
+}
+
 uint64_t kap_admission_get_pass(const struct kap_admission *a)
 {
     return a->pass;

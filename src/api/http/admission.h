@@ -75,5 +75,7 @@ bool kap_admission_admit_piece(struct kap_request *rq);
  */
 void kap_admission_end_body(struct kap_request *rq);
 void kap_admission_end_request(struct kap_request *rq);
+/* Returns whether the write had waited in the kernel when its first piece was read, as for a free connection. */
+bool kap_admission_has_waited_unread(const struct kap_request *rq);
 
 #endif

@@ -8,6 +8,7 @@
  * refused as a whole. If it has counted nevertheless, its repetition is a copy (cluster/input/direct_writes.h). */
 #include "api/v1/write.h"
 
+#include "api/http/admission.h"
 #include "api/http/connections.h"
 #include "base/encoding/json_member.h"
 #include "base/logging/log.h"
@@ -110,7 +111,7 @@ static bool has_direct_client_left(void *direct_request)
  * not wait for responses, and so repeats nothing. */
 static bool is_slow(const struct kap_request *rq)
 {
-    return kap_request_age_ns(rq) >= KAP_CONNECTION_PATIENCE_NS;
+    return kap_request_age_ns(rq) >= KAP_CONNECTION_PATIENCE_NS || kap_admission_has_waited_unread(rq);
 }
 
 /* Reports whether the client has got its response. The usual quick write is spared the system calls for that. */

@@ -7,12 +7,14 @@ import json
 import os
 import pathlib
 import signal
+import socket
 import sys
 import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 from cluster import Cluster, Sink, wait_for  # noqa: E402
+from problem_scene import edit_config  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 WRITE, WRITE_V2 = '/write?db=machine&rp=autogen', '/api/v2/write?bucket=machine/autogen'
@@ -21,8 +23,10 @@ MARKER = 10**6
 
 
 class Base(unittest.TestCase):
-    def start(self, names=('single',)):
-        cluster = self.enterContext(Cluster(BUILD, names)).start()
+    def start(self, names=('single',), http=''):
+        cluster = self.enterContext(Cluster(BUILD, names))
+        edit_config(cluster.members[0], '[http]\n', '[http]\n' + http)
+        cluster.start()
         if len(names) > 1:
             cluster.join()
         self.server, self.markers = cluster.members[0], 0
@@ -57,6 +61,18 @@ class Base(unittest.TestCase):
 
 
 class Copies(Base):
+    def test_an_attempt_that_times_out_for_lack_of_a_connection_counts_once(self):
+        self.start(http='max-connections = 16\n')
+        stalled = [self.enterContext(socket.create_connection(('127.0.0.1', self.server.http))) for _ in range(40)]
+        for connection in stalled:
+            connection.sendall(f'POST {WRITE} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n'.encode())
+        self.assertRaises(TimeoutError, self.server.request, 'POST', WRITE, 'm v=1 1', timeout=2)
+        for connection in stalled:
+            connection.close()
+        wait_for('the first attempt', lambda: self.read_sum() == 1)
+        self.server.write('m v=1 1\nm v=10 2')
+        self.expect_sum(11)
+
     def test_attempts_that_time_out_in_a_pause_count_once(self):
         self.start()
         self.pause()
