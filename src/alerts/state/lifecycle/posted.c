@@ -147,8 +147,9 @@ static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, con
 }
 
 /* Ends the firing with the post's start time. If there is none, the sender does not keep start times, so all firings
- * end that began before the post's end. Returns true, and changes nothing, if that would end all open sources: the
- * caller then raises the row's recovery. The first pass counts the sources, and the second changes them. */
+ * end that began before the post's end, or by a clock that was ahead. Returns true, and changes nothing, if that would
+ * end all open sources: the caller then raises the row's recovery. The first pass counts the sources, and the second
+ * changes them. */
 static bool end_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_post *p,
                        struct kap_effects *effects)
 {
@@ -158,7 +159,9 @@ static bool end_firing(struct kap_topics *ts, struct kap_active_alert *o, const 
         for (size_t i = 0; i < o->nsources; i++) {
             struct kap_alert_source *s = &o->sources[i];
             const bool ends = s->level != KAP_LEVEL_OK && !kap_alert_source_is_of_task(s) &&
-                              (own ? s == own : s->time_ns <= p->ends_ns);
+                              (own ? s == own
+                                   : s->time_ns <= p->ends_ns ||
+                                         is_clearly_before(kap_clock_wall(ts->opts.clock), s->time_ns));
             ending += ends && pass == 0;
             open += s->level != KAP_LEVEL_OK && pass == 0;
             if (ends && pass == 1) {

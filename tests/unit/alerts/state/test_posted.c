@@ -575,7 +575,8 @@ WORLD_TEST(posts_that_seem_expired_and_overtake_each_other_end_no_alert)
     repeat_with_right_clock(w, 1);
     step_clock(w, KAP_HOUR);
     repeat_with_right_clock(w, 1);
-    post_with_times(w, START_NS, world_mono_time(w) + 4 * KAP_MINUTE - KAP_MS);
+    advance(w, KAP_S);
+    post_with_times(w, START_NS, world_mono_time(w) + 4 * KAP_MINUTE - KAP_S - KAP_MS);
     SENT(w, "log:CRITICAL");
 }
 
@@ -589,6 +590,17 @@ WORLD_TEST(a_post_that_has_expired_while_waiting_does_not_reopen_a_resolved_aler
     post_expiring(w, 0);
     advance(w, KAP_MINUTE);
     post_event(w, waiting, ends_ns);
+    SENT(w, "log:CRITICAL log:OK");
+}
+
+WORLD_TEST(a_sender_whose_clock_was_corrected_too_can_resolve_its_alert)
+{
+    add_handler(w, "log", "");
+    step_clock(w, KAP_HOUR);
+    post_with_times(w, w->now_ns, w->now_ns + KAP_MINUTE);
+    step_clock(w, -KAP_HOUR);
+    advance(w, KAP_S);
+    post_with_times(w, w->now_ns, w->now_ns);
     SENT(w, "log:CRITICAL log:OK");
 }
 
