@@ -1,7 +1,9 @@
-"""A post of an alert that has waited at a member without a free connection counts from its arrival."""
+"""An alert that has waited at a member counts from its arrival, and gets 503 if it can no longer take effect."""
 import contextlib
 import json
+import os
 import pathlib
+import signal
 import socket
 import sys
 import time
@@ -62,6 +64,26 @@ class WaitingPosts(unittest.TestCase):
         self.begin_post()
         self.assertEqual(self.finish_post(), 200)
         self.expect('CRITICAL', 'OK', 'CRITICAL')
+
+
+class RemovedMember(unittest.TestCase):
+    def test_pages_that_wait_while_their_member_is_removed_are_refused(self):
+        scene = self.enterContext(Scene(BUILD, 3))
+        scene.start()
+        wait_one_view(scene.members)
+        scene.add_handler('db', 'pages', scene.open_sink())
+        removed = next(member for member in scene.members if not member.stats('kapacitor_alerts')['leads'])
+        other, member_id = next(member for member in scene.members if member is not removed), removed.member_id
+        removed.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(removed.process.send_signal, signal.SIGCONT)
+        os.waitid(os.P_PID, removed.process.pid, os.WSTOPPED | os.WNOWAIT)
+        other.client('kapacitor-ctl', 'member', 'remove', member_id)
+        requests = {'/kapacitor/v1/alerts/raise': {'topic': 'db', 'message': 'Backup'}, '/v2/alerts': {'message': 'Backup'}, '/api/v2/alerts': ALERTS}
+        connections = {path: self.enterContext(contextlib.closing(removed.connect(60))) for path in requests}
+        for path, body in requests.items():
+            connections[path].request('POST', path, json.dumps(body))
+        removed.process.send_signal(signal.SIGCONT)
+        self.assertEqual({path: connection.getresponse().status for path, connection in connections.items()}, dict.fromkeys(requests, 503))
 
 
 if __name__ == '__main__':

@@ -83,13 +83,18 @@ static enum kap_status read_alert(const struct kap_api *api, struct kap_request 
     return KAP_OK;
 }
 
-/* Responds with the alert's name and its route. The status is 202 if the leader has not confirmed it yet. */
+/* Responds with the alert's name and its route. The status is 202 if the leader has not confirmed it yet, and 503
+ * if this server has learnt of its removal meanwhile, and so has discarded the alert. */
 static void reply_with_route(const struct kap_api *api, struct kap_request *rq, const struct kap_event *ev,
                              const struct kap_recipient *to)
 {
-    struct kap_error ignored;
+    struct kap_error err;
     struct kap_json j;
-    const bool is_confirmed = kap_api_await_submitted(api, &ignored) == KAP_OK;
+    const bool is_confirmed = kap_api_await_submitted(api, &err) == KAP_OK;
+    if (!is_confirmed && kap_api_check_senders_ready(api, &err) != KAP_OK) {
+        kap_reply_error(rq, 503, "%s", err.msg);
+        return;
+    }
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_str(&j, "topic", ev->topic);
