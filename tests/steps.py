@@ -224,6 +224,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
              **{f'judges/site.{case}': f'{JUDGE} site {ASSERTIONS} {case} --hosts 1000 --cores 2' for case in ('faults', 'overload')},
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}'}
     judged = {'twin.two': 'all --members 2', 'twin.three': 'all', 'twin.table': f'{seed}..{seed + 19} --table',
+              'twin.disorder': f'{seed}..{seed + 20} --disorder',
               'site.kafka': 'kafka --hosts 60', 'cells': f'{seed}..{seed + 9}',
               'year.single': f'{seed}..{seed + 4}', 'year.cluster': f'{seed}..{seed + 1} --weeks 13 --members 3',
               'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',

@@ -5,7 +5,7 @@ import time
 from random import Random
 from typing import NamedTuple
 
-from members import DARK, FULL, Cluster, Member
+from members import CROWDED, DARK, FULL, Cluster, Member
 
 MERGE = 2  # seconds after a partition in which its sides become one view again
 RANKS = ('first', 'second', 'third', 'fourth', 'fifth')
@@ -122,7 +122,7 @@ class Stage:
 
     def look(self, struck: float) -> None:
         """Whether what was done since then parted the members that live, or left none that is well, or ended that."""
-        alive = [member.name for member in self.cluster.members if member.trouble in ('', FULL)]
+        alive = [member.name for member in self.cluster.members if member.trouble in ('', FULL, CROWDED)]
         met = alive[:1]
         for name in met:        # it grows meanwhile
             met += [other for other in alive if other not in met and not self.network.parted(name, other)]

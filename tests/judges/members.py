@@ -18,7 +18,7 @@ from sanitizers import Reports
 
 API = '/kapacitor/v1'
 NO_CONNECTION, NO_RESPONSE = 0, -1  # in place of an HTTP status
-DOWN, FULL, DARK = 'down', 'without disk space', 'cut off from everything'
+DOWN, FULL, DARK, CROWDED = 'down', 'without disk space', 'cut off from everything', 'without a free connection'
 START_WITHIN = STOP_WITHIN = 60  # seconds
 DEFECT = re.compile(r'SUMMARY: .*|\S+ runtime error: .*|Assertion .*')
 

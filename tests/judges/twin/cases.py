@@ -70,6 +70,30 @@ IMPAIRMENTS = {'blocked-port': ('block', 'heal'), 'large-packets': ('tunnel', 'h
 NAMED |= {f'{name}-{role}': Case(steps=f'20.5 {begin} {rank}; 50.5 {end}')
           for name, (begin, end) in IMPAIRMENTS.items() for role, rank in (('leader', 'first'), ('follower', 'second'))}
 
+# Faults that make a request wait, repeat or lose its date. Each is played with the stories of the senders. The wrong clocks are
+# corrected before an alert of Prometheus expires.
+LASTING = f'{FAULT_BEGINS} %s; {FAULT_ENDS} %s'
+DISORDERS = {'crowded': LASTING % ('crowd {}', 'relieve'),
+             'power-cut': '10.5 kill {}; 10.5 cut_power {}; 16.5 start {}',
+             'paused': '18.5 freeze {}; 30.5 thaw {}',
+             'clock-ahead': '20.5 clock 600 {}; 30.5 clock 0 {}', 'clock-behind': '20.5 clock -600 {}; 30.5 clock 0 {}',
+             'clocks-ahead': '20.5 clock 600; 30.5 clock 0', 'clocks-behind': '20.5 clock -600; 30.5 clock 0',
+             'removed-down': f'{FAULT_BEGINS} stop {{}}; 14.5 remove {{}}; 29.5 start {{}}',
+             'removed-paused': f'{FAULT_BEGINS} freeze {{}}; 22.5 remove {{}}; 29.5 thaw {{}}'}
+# A single server is the only one that its clients can ask, so its faults are short. It is up again before a heartbeat is overdue.
+SINGLE_DISORDERS = {name: steps for name, steps in DISORDERS.items() if not name.startswith(('removed', 'clocks'))} | \
+    {'crowded': '18.5 crowd {}; 28.5 relieve', 'killed': '10.5 kill {}; 16.5 start {}'}
+
+
+def list_disorders() -> dict[str, Case]:
+    """Returns each of these faults with one, two and three members, on the leader and on a follower."""
+    cases = {f'{name}-single': Case(1, steps=steps.replace('{}', 'first'), extras='senders', within=30) for name, steps in SINGLE_DISORDERS.items()}
+    for (name, steps), (role, rank), members in product(DISORDERS.items(), (('leader', 'first'), ('follower', 'second')), (2, 3)):
+        if '{}' in steps or role == 'leader':
+            cases[f'{name}-{role}-{members}'] = Case(members, steps=steps.replace('{}', rank), extras='senders', within=30)
+    return cases
+
+
 # Each single fault with the steps that begin and end it. It lasts longer than the 30 s within which alerts are promised.
 SINGLE_FAULTS = {'kill': ('kill {}', 'start {}'), 'stop': ('stop {}', 'start {}'), 'freeze': ('freeze {}', 'thaw {}'),
                  'unfed': ('unfed {}', 'fed {}'), 'narrow-link': ('narrow {} 128', 'heal'), 'clone': ('clone {}', 'heal'),
@@ -94,11 +118,18 @@ def make_table() -> dict[str, Case]:
 
 
 TABLE = make_table()
+DISORDER_CASES = list_disorders()
 
 
 def pick_row(seed: int) -> Case:
     """Consecutive seeds go through the whole table, in a shuffled order."""
     return replace(Random(0).sample(list(TABLE.values()), len(TABLE))[seed % len(TABLE)], data=seed)
+
+
+def pick_disorder(seed: int) -> Case:
+    """Consecutive seeds go through one, two and three members, and through the faults of each size in a shuffled order."""
+    cases = [case for case in DISORDER_CASES.values() if case.members == 1 + seed % 3]
+    return replace(Random(0).sample(cases, len(cases))[seed // 3 % len(cases)], data=seed)
 
 
 def vary_named(random: Random, seed: int) -> Case:

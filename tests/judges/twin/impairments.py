@@ -1,12 +1,19 @@
 """Steps that leave a member alive but impaired. The cluster must send everything once, unless the member has to work apart from the others."""
+import fcntl
+import os
+import socket
+import struct
 import threading
 import time
 
 from endpoint import Request
 from faults import Stage
-from members import FULL, Cluster, Member
+from members import CROWDED, FULL, Cluster, Member
+from network import sh
 
-RPC_PORT = 9091
+RPC_PORT, HTTP_PORT = 9091, 9092
+MAX_CONNECTIONS = 200       # of each server in a case with the step `crowd`
+EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587d, 2
 HAND_OVER = 12      # seconds in which a starved leader has handed over
 CONVERGE = 30       # seconds in which members that can talk have reached one view
 
@@ -17,6 +24,7 @@ class ImpairingStage(Stage):
         self.impaired: list[Member] = []
         self.revoked: set[str] = set()      # addresses of the members whose key the endpoint refuses
         self.slowdowns: list[list[float]] = []      # when a starved member may still have led
+        self.stalled_requests: list[socket.socket] = []     # These take all connections of a crowded member.
         self.relieved = threading.Event()
         self.sole_receiver: Member | None = None    # the only member that the hosts write to
         self.apart_since = 0.0      # when an impairment began that counts as a partition
@@ -71,6 +79,32 @@ class ImpairingStage(Stage):
         self.impair(member)
         (member.folder / 'stalled-disk').touch()
 
+    def crowd(self, member: Member) -> None:
+        """A step: the member has no free connection, so requests wait in its listen queue. `relieve` ends it."""
+        self.impair(member)
+        member.trouble = CROWDED
+        for _ in range(MAX_CONNECTIONS + 20):
+            self.stalled_requests.append(socket.create_connection((member.address, HTTP_PORT)))
+            self.stalled_requests[-1].sendall(b'POST /write?db=crowd HTTP/1.1\r\nHost: member\r\nContent-Length: 9\r\n\r\n')
+
+    def prepare_power_cuts(self) -> None:
+        """Gives each member a file system with a cache. Must be called before the members start, and needs root."""
+        for member in self.cluster.members:
+            data = member.folder / 'data'
+            sh('mkfs.ext4', '-q', '-b', 4096, '-J', 'size=16', data / 'disk', '2G')
+            sh('mount', '--make-shared', data)      # Otherwise the other machines would keep the file system mounted.
+            sh('mount', '-o', 'loop', data / 'disk', data)
+            (data / 'lost+found').rmdir()
+
+    def cut_power(self, member: Member) -> None:
+        """A step after `kill`: the member loses all that it has not synced."""
+        data = member.folder / 'data'
+        descriptor = os.open(data, os.O_RDONLY)
+        fcntl.ioctl(descriptor, EXT4_IOC_SHUTDOWN, struct.pack('I', WITHOUT_FLUSH))
+        os.close(descriptor)
+        sh('umount', data)
+        sh('mount', '-o', 'loop', data / 'disk', data)
+
     def revoke(self, member: Member) -> None:
         """A step: the endpoint refuses the notifications of this member, as if it had a former key. `relieve` ends it."""
         self.revoked.add(member.address)
@@ -82,6 +116,8 @@ class ImpairingStage(Stage):
         """A step: all members are well again."""
         self.relieved.set()
         self.revoked.clear()
+        while self.stalled_requests:
+            self.stalled_requests.pop().close()
         while self.impaired:
             member = self.impaired.pop()
             (member.folder / 'stalled-disk').unlink(missing_ok=True)

@@ -11,6 +11,7 @@ from .workload import CHANGE, COLLECT, DEADMAN, EPISODES, MUTED_BY
 PAUSE = 10          # seconds after the single server: the longest pause of the guide, and 2 more
 REROUTED = 20       # the same while a member reaches only the other members, and until a starved leader has handed over
 PROMISED = 30       # seconds within which an alert is sent, and members reach one view, under any one fault
+REPOST_GRACE = 120  # seconds for which a step of the leader's clock may keep a posted alert open
 
 GUIDE, LIMITS, DETAILS, PROTOCOL = 'concepts/cluster.md', 'reference/cluster.md', 'internals/cluster.md', 'internals/protocol.md'
 IN_PROGRESS = Allowance('repeats of deliveries in progress', GUIDE, 'deliveries in progress')
@@ -31,6 +32,7 @@ BUFFERED = Allowance('delays of points in a partition', DETAILS, 'a minority buf
 UNPINGED = Allowance('heartbeats of a side without pings', LIMITS, 'It reports the heartbeat as overdue')
 AFTER_MERGE = Allowance('delays until the sides met', GUIDE, 'When the sides meet again')
 LATE_EXPIRY = Allowance('late expiries', LIMITS, 'Its expiry waits')
+AFTER_CLOCK_STEP = Allowance('late expiries after a step of the clock', 'internals/alerts.md', 'or by a step of the clock, stays open for up to two minutes')
 ALLOWANCES = [value for value in list(globals().values()) if isinstance(value, Allowance)]
 
 

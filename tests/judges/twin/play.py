@@ -17,17 +17,17 @@ from faults import MERGE, RANKS
 from members import API, FULL, Broken, Cluster, Member, call, wait_until
 from network import HUB, sh
 from outputs import Output
-from problems import list_false_problems, watch_problems
+from problems import fetch_list, list_false_problems, watch_problems
 from real_influxdb import start_influxdb
 from verdict import Verdict
 from wire import Wire
 
 from . import extras, workload
-from .cases import KINDS, NAMED, TABLE, TRAITS, Case, pick_row, random_case
+from .cases import DISORDER_CASES, KINDS, NAMED, TABLE, TRAITS, Case, pick_disorder, pick_row, random_case
 from .findings import Findings
-from .impairments import ImpairingStage
+from .impairments import MAX_CONNECTIONS, ImpairingStage
 from .judge import judge
-from .limits import PAUSE, PROMISED, Limits
+from .limits import PAUSE, PROMISED, REPOST_GRACE, Limits
 from .messages import SINGLE
 from .senders import Senders, define_receivers
 from .senders_judge import SendersJudge
@@ -84,6 +84,8 @@ class Both(ImpairingStage):
         self.tasks = workload.TASKS | {task: text for extra in sorted(self.extras) for task, text in extras.TASKS[extra].items()}
         if case.feed == 'none':
             self.tasks = {task: text for task, text in self.tasks.items() if text.startswith('batch')}
+        if case.members == 1 and 'cut_power' in case.steps:     # It may lose the last half minute of its input, and so its windows.
+            self.tasks = {task: text for task, text in self.tasks.items() if task in workload.WITHOUT_STATE}
         self.is_balanced = case.feed in ('balancer', 'backup')
         self.ballast = (case.ballast << 20) // extras.BALLAST_BYTES * ('ballast' in self.extras)      # points
         self.began, self.post_takes = math.inf, 0.0
@@ -128,6 +130,10 @@ class Both(ImpairingStage):
                                       'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0']
         if 'stall' in case.steps:
             self.prepare_disks()
+        if 'cut_power' in case.steps:
+            self.prepare_power_cuts()
+        for member in self.everyone * ('crowd' in case.steps):
+            member.environment += [f'KAPACITOR_HTTP_MAX_CONNECTIONS={MAX_CONNECTIONS}']
         self.single.configure(config)
         sh('mount', '--bind', self.single.folder / 'hosts', '/etc/hosts')       # for InfluxDB, in this namespace only
         start_influxdb(self.hub, 'telegraf', self.folder)
@@ -146,6 +152,7 @@ class Both(ImpairingStage):
         for member in (self.single, self.everyone[0]):
             self.load_ballast(member)
         self.rank = dict(zip(RANKS, self.cluster.ranked('cpu')))
+        self.rank.setdefault('second', self.rank['first'])     # A single server gets the stories of both.
         self.sole_receiver = self.rank[case.target] if case.feed == 'one' else None
         (self.folder / 'placement').write_text(self.everyone[0].must('kapacitor-ctl', 'task', 'placement'))
 
@@ -212,7 +219,8 @@ class Both(ImpairingStage):
     def act(self) -> None:
         """People use any member that is well, and try again until one answers. Then the single server is told the same."""
         random = Random(self.case.data)
-        actions = workload.actions(self.url, self.case.interval) * (self.case.feed != 'none')
+        actions = [(tick, *action) for tick, *action in workload.actions(self.url, self.case.interval)
+                   if self.case.feed != 'none' and (tick != workload.CHANGE or 'redefined' in self.tasks)]
         reloads = [(extras.RELOAD, 'POST', '/sideload/reload', None)] * ('sideload' in self.extras)
         for tick, method, path, body in sorted(actions + reloads):
             self.wait_until((tick + 0.6) * self.case.interval)
@@ -385,14 +393,20 @@ class Both(ImpairingStage):
     def await_senders(self, senders: Senders, facts: dict) -> None:
         """Adds their facts when nothing is missing any more, or when an escalation that the last fault has delayed is overdue."""
         repaired = facts['steps'][-1][1] if facts['steps'] else 0
+        patience = REPOST_GRACE + PAUSE if 'clock' in self.case.steps else ESCALATION + PROMISED
         self.wait_until(repaired + PAUSE)
         while True:
             facts['senders'], findings = self.collect_senders(senders), Findings()
             SendersJudge(facts, Limits(facts, self.verdict.is_timed), findings).compare()
             is_complete = not any(kind in ('lost', 'last message differs', 'list of alerts') for kind, _ in findings.examples)
-            if is_complete or time.monotonic() > self.began + repaired + ESCALATION + PROMISED:
+            if is_complete or time.monotonic() > self.began + repaired + patience:
                 return
             time.sleep(2)
+
+    def has_only_true_problems(self, member: Member) -> bool:
+        """The problem about a lack of connections lasts for a minute after its cause."""
+        problems = fetch_list(member, '/cluster/status', 'problem-list') or []
+        return 'crowd' in self.case.steps and {p['name'] for p in problems if p['severity'] != 'warning'} == {'ConnectionsWait'}
 
     def facts(self) -> dict:
         """All that the judge needs. Times are seconds since the first point."""
@@ -400,7 +414,7 @@ class Both(ImpairingStage):
         lists = {member.name: {what: member.call('GET', f'{API}/alerts/{what}')[1] for what in
                                ('events?limit=1000', 'incidents')} for member in (self.single, *self.cluster.members)}
         for member in self.everyone:
-            if member.well and (status := member.run('kapacitor-ctl', 'status')).returncode:
+            if member.well and (status := member.run('kapacitor-ctl', 'status')).returncode and not self.has_only_true_problems(member):
                 self.verdict.find('status has a problem', f'{member.name}: {status.stdout.partition("Problem: ")[2].strip()}')
         return {'case': vars(self.case), 'epoch': self.epoch, 'journal': journal, 'lists': lists,
                 'strikes': {member.name: since(member.strikes) for member in (*self.everyone, self.copy) if member},
@@ -422,6 +436,7 @@ class Both(ImpairingStage):
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument('--untimed', action='store_true', help='for a busy machine: a delay does not fail the case')
     parser.add_argument('--table', action='store_true', help=f'a seed stands for one of the {len(TABLE)} single faults')
+    parser.add_argument('--disorder', action='store_true', help='a seed stands for a fault that makes requests wait, repeat or lose their date')
     parser.epilog = f'The case "all" is {", ".join(NAMED)}. These options replace what a case has: see cases.py.'
     for field in fields(Case):
         parser.add_argument(f'--{field.name}', type=field.type)
@@ -430,7 +445,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def play(options: argparse.Namespace, name: str, without: set[str], folder: Path, verdict: Verdict) -> None:
     verdict.is_timed = not options.untimed
     given = {field.name: getattr(options, field.name) for field in fields(Case) if getattr(options, field.name) is not None}
-    named = NAMED.get(name) or TABLE.get(name)
-    case = replace(named or (pick_row(int(name)) if options.table else random_case(int(name), without)), **given)
+    named = NAMED.get(name) or TABLE.get(name) or DISORDER_CASES.get(name)
+    pick = pick_row if options.table else pick_disorder if options.disorder else lambda seed: random_case(seed, without)
+    case = replace(named or pick(int(name)), **given)
     verdict.notes.append(f'plain {case}')
     Both(case, options.build, folder, verdict).run()

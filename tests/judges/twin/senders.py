@@ -3,16 +3,18 @@ import itertools
 import json
 import threading
 import time
+import uuid
 from collections.abc import Callable
 from datetime import datetime, timezone
 from typing import Any
 
-from members import API, DARK, Broken, Member
+from members import API, CROWDED, DARK, Broken, Member
 
 from .stories import BY_PEOPLE, ESCALATION, LIFETIME, REPEAT, SCHEDULE, TOPIC, Story, list_stories
 
 NEGLECTED_INTERVAL = 3      # seconds, of a heartbeat that is overdue before the fault begins
 ACCEPTED_WITHIN = 30        # seconds for which a request is repeated
+PATIENCE = 2                # seconds for which a sender waits for a member without a free connection
 RESOLVED_POSTS = 5          # Prometheus repeats a resolved alert too.
 LISTED = '/alerts/events?limit=1000&state=unacknowledged,acknowledged,silenced'
 
@@ -73,7 +75,7 @@ class Senders:
 
     def __init__(self, single: Member, ranked: dict[str, Member], wait_until: Callable[[float], None], wait_for_fault: Callable[[], None]) -> None:
         self.single, self.ranked, self.wait_until, self.wait_for_fault = single, ranked, wait_until, wait_for_fault
-        self.prometheus = Prometheus([single, *ranked.values()])
+        self.prometheus = Prometheus([single, *dict.fromkeys(ranked.values())])
         self.names: dict[str, str] = {}     # the story of each event ID
         self.requests: list[tuple[float, float, str, str, str]] = []    # when it was first made and accepted, story, verb, member
         self.failures: list[str] = []
@@ -103,12 +105,11 @@ class Sender:
             getattr(self, verb)()
 
     def choose_member(self, verb: str, attempt: int) -> Member:
-        """The sender stays with a member while that is well. A request that has timed out could be executed much later, so none
-        goes to a member that is not well, or is about to be struck. But programs still try a removed member first,
-        and a local sender does not notice that its machine has no network."""
+        """The sender stays with a member while that is well. But programs still try a removed or crowded member first, and the
+        latter executes such a request much later. A local sender does not notice that its machine has no network."""
         self.senders.wait_for_fault()
         own = self.senders.ranked[self.story.rank]
-        if (own.is_removed and attempt == 0 and verb not in BY_PEOPLE) or (own.trouble == DARK and self.story.is_local):
+        if ((own.is_removed or own.trouble == CROWDED) and attempt == 0 and verb not in BY_PEOPLE) or (own.trouble == DARK and self.story.is_local):
             return own
         self.member = next((member for member in (self.member, *self.senders.ranked.values()) if member.well), own)
         return self.member
@@ -116,11 +117,12 @@ class Sender:
     def ask(self, verb: str, method: str, path: str, make_body: Callable[[str], Any] = lambda _: None) -> list[str]:
         """Repeats a request until a member accepts it, and then makes it at the single server. Returns both responses, or
         none after a failure. `make_body` gets the alert's event ID."""
-        asked, texts = time.monotonic(), []
+        asked, texts, headers = time.monotonic(), [], {'Idempotency-Key': str(uuid.uuid4())}
         for event_id, is_cluster in zip(self.ids, (True, False)):
             for attempt in itertools.count():
                 server = self.choose_member(verb, attempt) if is_cluster else self.senders.single
-                status, text = (server.call_locally if self.story.is_local else server.call)(method, path, make_body(event_id))
+                status, text = (server.call_locally if self.story.is_local else server.call)(
+                    method, path, make_body(event_id), headers=headers, timeout=PATIENCE if server.trouble == CROWDED else 10)
                 if 200 <= status < 300:
                     break
                 if time.monotonic() > asked + ACCEPTED_WITHIN:
@@ -134,7 +136,7 @@ class Sender:
 
     def move(self) -> None:
         """The following requests go to another member."""
-        self.member = next(member for member in self.senders.ranked.values() if member is not self.member)
+        self.member = next((member for member in self.senders.ranked.values() if member is not self.member), self.member)
 
     def acknowledge(self) -> None:
         self.ask('acknowledge', 'POST', API + '/alerts/take', lambda event_id: {'alerts': [{'topic': self.topic, 'id': event_id}], 'by': 'ann'})

@@ -7,7 +7,7 @@ from allowances import Allowance
 from faults import MERGE
 
 from .findings import Findings
-from .limits import AFTER_MERGE, LATE_EXPIRY, LATEST_EVENT, PAUSE, PROMISED, UNAWARE, UNPINGED, Limits
+from .limits import AFTER_CLOCK_STEP, AFTER_MERGE, LATE_EXPIRY, LATEST_EVENT, PAUSE, PROMISED, REPOST_GRACE, UNAWARE, UNPINGED, Limits
 from .messages import SINGLE, Message, Stream, read_streams
 from .stories import DIRECT_TOPIC, LIFETIME, RECEIVERS, TOPIC, list_stories
 
@@ -131,6 +131,9 @@ class SendersJudge:
         if story in EXPIRING and due.level == 'OK' and steps and steps[0][0] < due.came and \
                 not self.limits.is_late(steps[-1][1] + LIFETIME, message.came, PROMISED):
             return LATE_EXPIRY
+        if story in EXPIRING and due.level == 'OK' and 'clock' in self.facts['case']['steps'] and \
+                not self.limits.is_late(steps[-1][1] + REPOST_GRACE, message.came, PAUSE):
+            return AFTER_CLOCK_STEP
         has_waited = any(request.asked < due.came and not self.limits.is_late(due.came + end - request.accepted, message.came, PROMISED)
                          for request, end in self.list_waits(story))
         return AFTER_MERGE if has_waited else None

@@ -88,6 +88,7 @@ HANDLERS = [        # topic, ID, kind, options, more. Each `post` sends to the p
     ('sums', 'aggregate', 'post', {}, {}),
     ('services', 'service', 'post', {}, {}),
 ]
+WITHOUT_STATE = ('changes', 'each', 'down', 'inhibited', 'silenced', 'taken')     # Only their alerts have one.
 SILENT = {'loop', 'stats', 'fleetout'}      # tasks that send nothing to a path of their own
 # The paths whose messages depend on a server's clock, each with the ticks by which two servers that are well may differ.
 BY_CLOCK = {'deadman': DEADMAN, 'stats': 4, 'unaligned': 4, 'inhibited': 0, 'silenced': 0, 'service': 0, 'scraped': 3, 'up': 3, 'norows': 12}
