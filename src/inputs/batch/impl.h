@@ -84,6 +84,8 @@ struct scheduled_query {
     unsigned set_backs;
     /* Ticks before this time may have been queried already, before the clock was set back. */
     int64_t repeats_until_ns;
+    /* The tick that was next when the clock was set back, or 0. */
+    int64_t interrupted_tick_ns;
     /* The query in progress, or NULL. */
     struct batch_query *query;
     /* The results of the task depend on earlier responses, so each response is followed by a checkpoint. */
@@ -139,6 +141,10 @@ struct kap_batches {
     int64_t was_highest_ns;
     /* The wall clock times before and after its latest step ahead, or 0 if it has been set back since. */
     int64_t stepped_from_ns, stepped_to_ns;
+    /* The wall clock time before it was last set back. */
+    int64_t set_back_from_ns;
+    /* A step ahead has returned to that time, so the clock was set back by mistake. */
+    bool is_set_back_undone;
     /* Number of times that the wall clock was set back. */
     unsigned set_backs;
     /* The latest tick whose query has completed, over all tasks. */

@@ -118,7 +118,7 @@ void batch_visit_ticks(const struct kap_batches *b, int64_t until_ns,
     visit_subtree(&b->by_tick, 0, until_ns, fn, ctx);
 }
 
-/* --- Backward steps of the clock --- */
+/* --- Steps of the clock --- */
 
 /* Moves the next tick back to the first one after `now_ns`, if the clock was set back since the last call. Otherwise
  * the next tick would be far away, and the ticks before it would remain queried only from a time when their data did
@@ -130,17 +130,39 @@ static void rewind_schedule(struct scheduled_query *a, int64_t now_ns)
     a->set_backs = a->owner->set_backs;
     /* Add a margin, because another replica may have noticed the step later and queried further ticks. */
     a->repeats_until_ns = KAP_MAX(a->repeats_until_ns, KAP_MIN(a->tick_ns, INT64_MAX - SETTLED_NS) + SETTLED_NS);
+    a->interrupted_tick_ns = a->tick_ns;
     batch_plan_tick(a, KAP_MIN(now_ns, a->tick_ns - 1));
+}
+
+/* Continues where the schedule was before the clock was set back by mistake. Catching up would repeat the ticks before
+ * that, whose old results would end alerts. */
+static void resume_schedule(struct scheduled_query *a)
+{
+    if (!a->owner->is_set_back_undone || !a->interrupted_tick_ns || !a->queue)
+        return;
+    if (a->interrupted_tick_ns > a->tick_ns)
+        batch_plan_tick(a, a->interrupted_tick_ns - 1);
+    a->interrupted_tick_ns = 0;
+}
+
+/* Records a step of the wall clock ahead, and resumes all schedules if it undoes a step back. */
+static void note_step_ahead(struct kap_batches *b, int64_t now_ns)
+{
+    void *first;
+    b->stepped_from_ns = b->highest_ns;
+    b->stepped_to_ns = now_ns;
+    b->is_set_back_undone = now_ns >= b->set_back_from_ns;
+    for (size_t i = 0; kap_map_next(b->tasks, &i, NULL, &first);)
+        for (struct scheduled_query *a = first; a; a = a->next)
+            resume_schedule(a);
 }
 
 /* Detects that the wall clock was set back, and then rewinds all schedules. The engine is "ordered" in a cluster. */
 static void check_clock(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
 {
     void *first;
-    if (b->highest_ns && now_ns - b->highest_ns > mono_ns - b->was_highest_ns + SET_BACK_NS) {
-        b->stepped_from_ns = b->highest_ns;
-        b->stepped_to_ns = now_ns;
-    }
+    if (b->highest_ns && now_ns - b->highest_ns > mono_ns - b->was_highest_ns + SET_BACK_NS)
+        note_step_ahead(b, now_ns);
     b->highest_ns = KAP_MAX(b->highest_ns, now_ns);
     if (b->highest_ns - now_ns < SET_BACK_NS) {
         b->was_highest_ns = mono_ns;
@@ -154,8 +176,11 @@ static void check_clock(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
     if (set_to_ns < b->stepped_to_ns)
         set_to_ns = KAP_MIN(set_to_ns, b->stepped_from_ns);
     b->stepped_from_ns = b->stepped_to_ns = 0;
+    b->set_back_from_ns = b->highest_ns;
+    b->is_set_back_undone = false;
     b->set_backs++;
     b->highest_ns = now_ns;
+    b->was_highest_ns = mono_ns;
     b->done_ns = KAP_MIN(b->done_ns, set_to_ns);
     for (struct store *s = b->stores; s; s = s->next)
         s->recovered_ns = KAP_MIN(s->recovered_ns, now_ns);
@@ -314,6 +339,7 @@ static bool plan_next_query(struct kap_batches *b, const struct batch_query *q)
     else
         schedule_tick(a, q->tick_ns, now_ns + kap_store_get_pause(a->attempts.failures));
     rewind_schedule(a, now_ns);
+    resume_schedule(a);
     return is_done;
 }
 

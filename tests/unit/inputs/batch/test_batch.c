@@ -215,6 +215,28 @@ TEST(the_ticks_during_a_wrong_clock_are_asked_for_after_its_correction)
     close_all();
 }
 
+TEST(the_ticks_before_a_wrong_step_back_are_not_repeated_after_its_correction)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    atomic_store(&now_ns, at("2020-01-01T01:00:03Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
+    atomic_store(&now_ns, at("2020-01-01T01:00:10Z"));
+    (void)wait_for(1);
+    atomic_fetch_add(&set_back_ns, KAP_HOUR);
+    atomic_store(&now_ns, at("2020-01-01T00:00:15Z"));
+    kap_sleep(2 * KAP_S); /* The schedule looks at the clock once a second. */
+    while (kap_batches_stats(t.batches).queries < 2) {
+        atomic_fetch_add(&now_ns, KAP_S);
+        kap_sleep(KAP_S / 2);
+    }
+    atomic_fetch_sub(&set_back_ns, KAP_HOUR);
+    atomic_store(&now_ns, at("2020-01-01T01:00:39Z"));
+    (void)wait_for(4);
+    asked(2, "01:00:20");
+    asked(3, "01:00:30");
+    close_all();
+}
+
 static void *await_announcement(const char *time)
 {
     atomic_store(&now_ns, at(time));
