@@ -228,6 +228,8 @@ struct kap_instance {
     /* The current message stems from a window that the silence of its series has cut short. It may raise the level of
      * an alert, but does not lower it: the low count of a host that has died is no recovery. */
     bool is_cut_short;
+    /* The time at which the timer that is firing was due. It follows a clock that was set back. */
+    int64_t timer_due_ns;
     /* The path of the current message. It is recorded only on the slow path. */
     const struct kap_message_cause *cause;
     /* The trace that follows a sample of the messages, or NULL. */

@@ -489,6 +489,7 @@ int64_t kap_instance_fire_timers(struct kap_instance *s, int64_t now_ns)
         struct kap_node_timer *t = (struct kap_node_timer *)kap_heap_peek(&s->timers);
         if (!t || t->at_ns > now_ns || t->seq > last_seq)
             break;
+        s->timer_due_ns = t->at_ns;
         kap_heap_pop(&s->timers);
         struct kap_node *n = t->node;
         const uint64_t id = t->id;

@@ -571,7 +571,8 @@ static int64_t check_group(struct kap_node *n, struct state *s, struct group *g,
 }
 
 /* Returns whether senders may still hold points that the task could not take: the server was down or paused when the
- * check was due at `due_ns`, has refused writes, or is behind in Kafka. */
+ * check was due at `due_ns`, has refused writes, or is behind in Kafka. A step of the clock ahead looks like a pause.
+ */
 static bool may_lack_input(const struct kap_node *n, int64_t due_ns, int64_t now_ns)
 {
     const int64_t blocked_ns = KAP_MAX(kap_node_find_refused_write(n, now_ns), kap_node_find_input_lag(n, now_ns));
@@ -583,11 +584,10 @@ static bool may_lack_input(const struct kap_node *n, int64_t due_ns, int64_t now
 static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
 {
     struct state *s = state;
-    const int64_t due_ns = s->check_ns;
     s->check_ns = 0;
     if (n->instance->is_backfilling || now_ns >= TIME_MAX_NS)
         return;
-    if (may_lack_input(n, due_ns, now_ns)) {
+    if (may_lack_input(n, n->instance->timer_due_ns, now_ns)) {
         request_check(n, s, now_ns + GRACE_NS);
         return;
     }

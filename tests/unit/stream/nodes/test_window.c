@@ -339,6 +339,18 @@ TEST(agents_get_time_to_send_after_the_server_was_down)
     stop_task();
 }
 
+TEST(a_clock_that_is_set_back_and_corrected_closes_no_window)
+{
+    start_task(ERRORS, 0);
+    send_points(10, "a", 50, 10);
+    struct kap_instance *instance = kap_runner_instance(task.runner);
+    const int64_t due_ns = kap_instance_next_timer(instance);
+    kap_instance_clock_set_back(instance, KAP_HOUR);
+    (void)kap_instance_fire_timers(instance, due_ns);
+    assert_events_until(10, "");
+    stop_task();
+}
+
 static int64_t find_input_lag(void *ctx, int64_t until_ns)
 {
     return KAP_MIN(until_ns, (START_S + 500) * KAP_S);
