@@ -94,11 +94,15 @@ static int64_t get_new_expiry(const struct kap_topics *ts, const struct kap_acti
 {
     if (p->ev->level != KAP_LEVEL_OK && is_clearly_before(p->ev->time_ns, get_latest_arrival(ts, o)))
         return KAP_MAX(p->ends_ns, firing->expires_ns);
+    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+    /* The receiving member took the post for a firing one, so the leader's clock may be ahead. */
+    if (p->ev->level != KAP_LEVEL_OK && p->ends_ns < now_ns - CLOCK_SKEW_MAX_NS)
+        return KAP_MAX(p->ends_ns, KAP_MIN(firing->expires_ns, now_ns + KAP_REPOST_GRACE_NS));
     const int64_t held_ns = KAP_MIN(firing->expires_ns, kap_absence_get_grace_end(ts, o, firing));
     if (p->ends_ns >= held_ns)
         return p->ends_ns;
     const struct kap_absence *absence = &ts->table.absence;
-    const int64_t absent_ns = KAP_MIN(absence->until_ns, kap_clock_wall(ts->opts.clock)) - absence->from_ns;
+    const int64_t absent_ns = KAP_MIN(absence->until_ns, now_ns) - absence->from_ns;
     return KAP_MIN(held_ns, p->ends_ns + KAP_MAX(absent_ns, 0));
 }
 

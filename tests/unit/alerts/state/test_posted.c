@@ -604,6 +604,22 @@ WORLD_TEST(a_sender_whose_clock_was_corrected_too_can_resolve_its_alert)
     SENT(w, "log:CRITICAL log:OK");
 }
 
+WORLD_TEST(a_post_from_a_member_with_the_right_clock_ends_no_alert_at_a_leader_that_is_ahead)
+{
+    add_handler(w, "log", "");
+    const int64_t starts_ns = w->now_ns;
+    post_with_times(w, starts_ns, w->now_ns + 4 * KAP_MINUTE);
+    advance(w, KAP_MINUTE);
+    struct kap_buf command = { 0 };
+    struct kap_event *ev = make_expiring(w, "t", 4 * KAP_MINUTE);
+    kap_command_post(ev, starts_ns, w->now_ns + 4 * KAP_MINUTE, &command);
+    kap_event_unref(ev);
+    step_clock(w, KAP_HOUR);
+    execute(w, &command);
+    advance(w, KAP_MINUTE);
+    SENT(w, "log:CRITICAL");
+}
+
 WORLD_TEST(an_alert_expires_in_time_after_the_clock_was_corrected)
 {
     add_handler(w, "log", "");
