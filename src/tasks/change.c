@@ -10,6 +10,7 @@
 #include "base/memory/mem.h"
 #include "base/numbers/uuid.h"
 #include "stream/nodes/sources/query_prom.h"
+#include "tasks/replacement.h"
 
 enum kap_status kap_definition_check_id(const char *what, struct kap_str id, struct kap_error *err)
 {
@@ -196,6 +197,8 @@ enum kap_status kap_task_create_by(struct kap_tasks *t, const struct kap_task_au
 
 /* --- Updating and deleting a task --- */
 
+#define KEEPS_SCRIPT "the task keeps running as it was, because the new version cannot start"
+
 enum kap_status kap_definition_check_dbrps_kept(const struct kap_definition *old, const struct kap_task_request *rq,
                                                 struct kap_error *err)
 {
@@ -321,6 +324,9 @@ static enum kap_status update_task(struct kap_tasks *t, struct kap_definition *o
         st = rq->restore_version ? restore_version(t, def, rq, err) : update_script(t, old, def, rq, err);
     if (st == KAP_OK)
         st = update_other_fields(t, old, def, rq, err);
+    const bool replaces_running_rule = st == KAP_OK && kap_replaces_running_rule(t, old, def);
+    if (replaces_running_rule && kap_replacement_try_start(t, def, err) != KAP_OK)
+        st = kap_wrap(err, KEEPS_SCRIPT);
     if (st == KAP_OK) {
         const bool is_newly_enabled = def->enabled && !old->enabled, renamed = !kap_str_eq(old->id, def->id);
         def->modified_ns = kap_clock_wall(t->opt.clock);
@@ -345,6 +351,10 @@ static enum kap_status update_task(struct kap_tasks *t, struct kap_definition *o
             kap_tasks_park(t, def->id);
         if (st == KAP_OK && (begins_new_run || is_retry))
             st = kap_tasks_await_start(t, def->id, err);
+        if (st != KAP_OK && replaces_running_rule && is_reload && kap_replacement_roll_back(t, old, def)) {
+            kap_wrap(err, KEEPS_SCRIPT);
+            st = KAP_EINVAL;
+        }
     }
     if (st == KAP_OK)
         st = kap_definition_show(t, KAP_DEFINITION_TASK, def, &(struct kap_task_view){ 0 }, out, err);

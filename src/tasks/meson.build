@@ -7,6 +7,7 @@ sources += files(
     'lifecycle.c',
     'outlines.c',
     'record.c',
+    'replacement.c',
     'restart.c',
     'rule_facts.c',
     'run.c',

@@ -6,6 +6,7 @@
 #include "base/encoding/json_member.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
+#include "tasks/replacement.h"
 
 /* The kap_change_fn that creates a template. */
 static enum kap_status create_template(struct kap_tasks *t, struct kap_definition *none, struct kap_task_request *rq,
@@ -37,9 +38,9 @@ enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, st
     return kap_tasks_handle_request(t, KAP_DEFINITION_TEMPLATE, NULL, body, &author, create_template, out, err);
 }
 
-/* Gives a task the script of a template and stores it. Reloads the task if it is enabled. */
-static enum kap_status apply_template_to_task(struct kap_tasks *t, const struct kap_definition *task,
-                                              const struct kap_definition *tmpl, struct kap_error *err)
+/* Makes a copy of the task with the script of the template. The caller owns `*ret`. */
+static enum kap_status copy_with_template(const struct kap_definition *task, const struct kap_definition *tmpl,
+                                          struct kap_definition **ret, struct kap_error *err)
 {
     struct kap_tick_script *script;
     KAP_TRY(kap_script_parse(tmpl->script, &script, err));
@@ -52,6 +53,16 @@ static enum kap_status apply_template_to_task(struct kap_tasks *t, const struct 
     if (n > 0)
         kap_definition_set_dbrps(def, dbrps, n);
     kap_tick_script_free(script);
+    *ret = def;
+    return KAP_OK;
+}
+
+/* Gives a task the script of a template and stores it. Reloads the task if it is enabled. */
+static enum kap_status apply_template_to_task(struct kap_tasks *t, const struct kap_definition *task,
+                                              const struct kap_definition *tmpl, struct kap_error *err)
+{
+    struct kap_definition *def;
+    KAP_TRY(copy_with_template(task, tmpl, &def, err));
     def->reloading = def->enabled;
     if (def->enabled)
         kap_definition_begin_run(def, kap_clock_wall(t->opt.clock));
@@ -73,6 +84,29 @@ static bool follows_template(const struct kap_definition *task, const struct kap
     for (size_t i = 0; follows && i < json_array_size(excepted); i++)
         follows = !kap_str_eq(kap_json_text(json_array_get(excepted, i)), task->id);
     return follows;
+}
+
+/* Fails if one of the running tasks that follow `old` is certain not to start with the new template `tmpl`. */
+static enum kap_status try_template_on_tasks(struct kap_tasks *t, const struct kap_definition *old,
+                                             const struct kap_definition *tmpl, const struct kap_task_request *rq,
+                                             struct kap_error *err)
+{
+    size_t n;
+    struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    enum kap_status st = KAP_OK;
+    for (size_t i = 0; i < n; i++) {
+        struct kap_definition *def = NULL;
+        if (st == KAP_OK && follows_template(v[i], old, rq))
+            st = copy_with_template(v[i], tmpl, &def, err);
+        if (def && kap_replaces_running_rule(t, v[i], def) && kap_replacement_try_start(t, def, err) != KAP_OK) {
+            kap_wrap(err, "error reloading associated task %.*s", KAP_STR_ARG(def->id));
+            st = KAP_EINTERNAL;
+        }
+        kap_definition_unref(def);
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+    return st;
 }
 
 /* Gives the new template `tmpl` to the tasks that follow `old`. If one fails, the tasks changed so far go back to the
@@ -168,6 +202,26 @@ static enum kap_status store_updated_template(struct kap_tasks *t, const struct 
     return renamed ? kap_tasks_remove(t, KAP_DEFINITION_TEMPLATE, old->id, err) : KAP_OK;
 }
 
+/* Stores the updated template and gives it to its tasks. If one of them fails, the old template is put back, because
+ * the tasks would otherwise get the new script with their next change. */
+static enum kap_status replace_template(struct kap_tasks *t, const struct kap_definition *old,
+                                        struct kap_definition *def, const struct kap_task_request *rq,
+                                        struct kap_error *err)
+{
+    def->modified_ns = kap_clock_wall(t->opt.clock);
+    KAP_TRY(store_updated_template(t, old, def, err));
+    const enum kap_status st = apply_template_to_tasks(t, old, def, rq, err);
+    if (st == KAP_OK)
+        return KAP_OK;
+    struct kap_definition *former = kap_definition_copy(old);
+    struct kap_error again;
+    if (store_updated_template(t, def, former, &again) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "task_store", "error rolling back template", kap_kv_n("template", old->id),
+                kap_kv_s("err", again.msg));
+    kap_definition_unref(former);
+    return st;
+}
+
 /* Sets the type of a template to that of its script. */
 static enum kap_status derive_type(struct kap_definition *def, struct kap_error *err)
 {
@@ -203,12 +257,10 @@ static enum kap_status update_template(struct kap_tasks *t, struct kap_definitio
     kap_graph_unref(graph);
     if (st == KAP_OK)
         st = check_dbrps(t, old, rq, err);
-    if (st == KAP_OK) {
-        def->modified_ns = kap_clock_wall(t->opt.clock);
-        st = store_updated_template(t, old, def, err);
-    }
     if (st == KAP_OK)
-        st = apply_template_to_tasks(t, old, def, rq, err);
+        st = try_template_on_tasks(t, old, def, rq, err);
+    if (st == KAP_OK)
+        st = replace_template(t, old, def, rq, err);
     if (st == KAP_OK)
         st = kap_definition_show(t, KAP_DEFINITION_TEMPLATE, def, &(struct kap_task_view){ 0 }, out, err);
     kap_definition_unref(def);

@@ -273,8 +273,9 @@ enum kap_status kap_versions_check(const struct kap_definition *old, const struc
     const int64_t number = kap_json_get_int(last, "version");
     enum kap_status st = KAP_OK;
     if (number != rq->if_version) {
-        st = kap_fail(err, KAP_ESTATE, "the task was changed meanwhile: it has version %lld, not %lld",
-                      (long long)number, (long long)rq->if_version);
+        const char *user = kap_json_get_cstr(last, "user");
+        st = kap_fail(err, KAP_ESTATE, "the task was changed meanwhile%s%s: it has version %lld, not %lld",
+                      *user ? " by " : "", user, (long long)number, (long long)rq->if_version);
         json_auto_t *response = json_pack("{s:s, s:o}", "error", err->msg, "newer", format_version(last, true));
         put_json(response, out);
     }
