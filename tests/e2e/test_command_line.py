@@ -131,10 +131,10 @@ class Spellings(WithServer):
         wait_for('the alert is open', lambda: self.list_alerts('unacknowledged'))
         handler = self.write_files({'h.json': {'topic': 'storage', 'id': 'h', 'match': '"team" = db', **LOG}}) / 'h.json'
         for line, code, said in (('alert retire -for 10 db1', 3, 'with a unit, such as "10m"'), ('alert ack db1:/disk', 3, 'add -by NAME'),
-                                 ('alert list level=critcal', 0, 'there is no level "critcal"'), ('task define a a.tick', 2, 'Put -tick'),
+                                 ('alert list level=critcal', 3, 'or critical, not "critcal"'), ('task define a a.tick', 2, 'Put -tick'),
                                  (f'handler define {handler}', 3, '"team" == \'db\''), ('member remove SERVERA', 3, 'is alone')):
             self.assertIn(said, self.run_client(*line.split(), code=code))
-        self.assertNotIn('there is no level', self.run_client('alert', 'list', 'level=Info', 'level=w*'))
+        self.assertNotIn('the level is', self.run_client('alert', 'list', 'level=Info', 'level=w*'))
 
     def test_control_characters_are_escaped_only_on_a_terminal(self):
         text = 'a\x1b[2J\x07\x9b\N{DEGREE SIGN}b'

@@ -2,9 +2,7 @@
  *
  *     team=db host=db-* level>=warning
  *
- * Definitions are written in many styles, so this also accepts spaces around an operator, single quotes, commas or AND
- * between the terms, and braces around them. Unlike a filter of a list, a match cannot search for a word or test
- * no-data. The functions are thread-safe. */
+ * Unlike a filter of a list, a match cannot search for a word or test no-data. The functions are thread-safe. */
 #ifndef KAP_ALERTS_NOTIFY_MATCH_TERMS_H
 #define KAP_ALERTS_NOTIFY_MATCH_TERMS_H
 

@@ -3,6 +3,8 @@
  * its tags. */
 #include "alerts/silences/matcher.h"
 
+#include "alerts/state/events/posted_event.h"
+#include "alerts/state/topics/routing.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "base/data/tags.h"
@@ -82,6 +84,26 @@ struct kap_str kap_event_get_label(const struct kap_event *ev, struct kap_str na
     return get_label_value(ev, &(struct kap_matcher){ .name = name });
 }
 
+/* Returns the team to which a page, a heartbeat or a client of Opsgenie's API has addressed the alert, or "". A team is
+ * the name of a topic or a schedule (alerts/state/topics/recipients.h). */
+static struct kap_str get_addressed_team(const struct kap_event *ev)
+{
+    if (!kap_event_is_open_ended(ev) || kap_str_is(ev->topic, KAP_POSTED_TOPIC))
+        return KAP_STR("");
+    const struct kap_str schedule = kap_topic_get_schedule(ev->topic);
+    return schedule.n ? schedule : ev->topic;
+}
+
+bool kap_event_find_second_value(const struct kap_event *ev, struct kap_str name, struct kap_str *ret)
+{
+    const struct kap_str *tag = kap_str_is(name, "severity") ? find_tag(ev, name) : NULL;
+    *ret = tag                             ? *tag
+           : kap_str_is(name, "team")      ? get_addressed_team(ev)
+           : kap_str_is(name, "alertname") ? ev->task
+                                           : KAP_STR("");
+    return ret->n > 0;
+}
+
 struct kap_str kap_tag_label(struct kap_str tag, struct kap_arena *arena)
 {
     return find_builtin(tag) == NBUILTINS ? tag : kap_str(kap_arena_printf(arena, "tag.%.*s", KAP_STR_ARG(tag)));
@@ -135,9 +157,10 @@ enum kap_status kap_matcher_read(const json_t *json, struct kap_arena *arena, st
         return kap_fail(
             err, KAP_EINVAL,
             "a matcher has \"name\" and \"value\", which are texts, and may have \"isRegex\" and \"isEqual\"");
-    return kap_matcher_make(kap_strn(json_string_value(name), json_string_length(name)),
-                            kap_strn(json_string_value(value), json_string_length(value)), json_is_true(regex),
-                            !json_is_false(equal), arena, ret, err);
+    KAP_TRY(kap_matcher_make(kap_json_text(name), kap_json_text(value), json_is_true(regex), !json_is_false(equal),
+                             arena, ret, err));
+    ret->is_term = json_is_true(json_object_get(json, "isTerm"));
+    return KAP_OK;
 }
 
 /* Removes the quotes around a text, if it has any, and then resolves \", \\ and \n. */
@@ -198,6 +221,8 @@ void kap_matcher_json(const struct kap_matcher *m, struct kap_json *j)
     kap_json_member_str(j, "value", m->value);
     kap_json_member_bool(j, "isRegex", m->regex != NULL);
     kap_json_member_bool(j, "isEqual", m->is_equal);
+    if (m->is_term)
+        kap_json_member_bool(j, "isTerm", true);
     kap_json_object_end(j);
 }
 
@@ -235,5 +260,12 @@ bool kap_matcher_matches_value(const struct kap_matcher *m, struct kap_str value
 
 bool kap_matcher_matches(const struct kap_matcher *m, const struct kap_event *ev)
 {
-    return kap_matcher_matches_value(m, get_label_value(ev, m));
+    const struct kap_str value = get_label_value(ev, m);
+    struct kap_str second;
+    if (m->is_term && kap_event_find_second_value(ev, m->name, &second)) {
+        const bool accepts_second = kap_matcher_matches_value(m, second);
+        if (accepts_second == m->is_equal || value.n == 0)
+            return accepts_second;
+    }
+    return kap_matcher_matches_value(m, value);
 }

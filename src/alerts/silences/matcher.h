@@ -27,6 +27,8 @@ struct kap_matcher {
     bool is_loose;
     /* Must match the whole value. If it is NULL, `value` is compared as text. */
     const struct kap_regex *regex;
+    /* "isTerm": as in the filter of a list, the label's second value counts too (kap_event_find_second_value()). */
+    bool is_term;
 };
 
 #define KAP_LEVEL_LABEL "kapacitor_level" /* The value is "info", "warning" or "critical". */
@@ -66,6 +68,10 @@ struct kap_str kap_tag_label(struct kap_str tag, struct kap_arena *arena);
 
 /* Returns the value of the event's label, or "" if it has no such label. */
 struct kap_str kap_event_get_label(const struct kap_event *ev, struct kap_str name);
+/* Finds the other value that people may mean by a label: for `team` the team to which the alert is addressed, for
+ * `alertname` the task of a rule file, and for `severity` the tag that the level hides. Returns false if the event has
+ * none. The operators = and =~ of a term need one of the two values to match, and != and !~ need both not to. */
+bool kap_event_find_second_value(const struct kap_event *ev, struct kap_str name, struct kap_str *ret);
 /* Calls `fn` for each label of the event, in no particular order. */
 void kap_event_labels(const struct kap_event *ev, void (*fn)(void *ctx, struct kap_str name, struct kap_str value),
                       void *ctx);

@@ -169,7 +169,9 @@ static enum kap_status read_alert(const json_t *v, struct kap_silence *s, struct
         KAP_TRY(read_text("sent-to", json_object_get(v, "sent-to"), s, &ret->sent_to, err));
     if (json_object_get(v, "handed-by"))
         KAP_TRY(read_text("handed-by", json_object_get(v, "handed-by"), s, &ret->handed_by, err));
-    ret->covers_incident = json_is_true(json_object_get(v, "incident"));
+    if (json_object_get(v, "incident-filter"))
+        KAP_TRY(read_text("incident-filter", json_object_get(v, "incident-filter"), s, &ret->filter, err));
+    ret->covers_incident = ret->filter.n || json_is_true(json_object_get(v, "incident"));
     ret->notifies = json_is_true(json_object_get(v, "notify"));
     ret->level = KAP_LEVEL_CRITICAL;
     if (!level)
@@ -337,7 +339,8 @@ void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *
         kap_json_member_time(j, "seen", a->seen_ns);
     if (a->confirmed_ns)
         kap_json_member_time(j, "confirmed", a->confirmed_ns);
-    write_flag_if_set(j, "incident", a->covers_incident);
+    write_flag_if_set(j, "incident", a->covers_incident && a->filter.n == 0);
+    write_text_if_set(j, "incident-filter", a->filter);
     write_text_if_set(j, "sent-to", a->sent_to);
     write_flag_if_set(j, "notify", a->notifies);
     write_text_if_set(j, "handed-by", a->handed_by);

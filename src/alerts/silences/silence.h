@@ -45,6 +45,10 @@ struct kap_silence_alert {
     /* "sent-to": `covers_incident` applies only to the alerts of this receiver (alerts/state/table/receivers.h),
      * because they were acknowledged by its link. Empty if it applies to all. */
     struct kap_str sent_to;
+    /* "incident-filter": `covers_incident` applies only to the alerts that pass this filter
+     * (alerts/state/listing/filter.h). It is stored in place of "incident", so that a reader which does not know it
+     * covers no further alert. Empty if there is no such limit. */
+    struct kap_str filter;
     /* "handed-by": who has handed the alert over to the author. It is empty unless this is a handover. */
     struct kap_str handed_by;
 };

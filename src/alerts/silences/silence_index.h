@@ -1,8 +1,7 @@
 /* Finds the silences with patterns that may match an event, so that the event is not compared with all of them.
  *
- * Each silence is filed under one text that an event needs to match it: a whole value, such as that of host=web1, or
- * the beginning of one, such as that of host=web-*. The index ignores which label has the value. Silences without such
- * a text are candidates for every event.
+ * Each silence is filed under the texts of which an event needs one to match it (required_texts.h). The index ignores
+ * their case, and which label has them. Silences without such texts are candidates for every event.
  *
  * Ownership: the index borrows its silences. Threads: any number may search it once all silences are added. */
 #ifndef KAP_ALERTS_SILENCES_SILENCE_INDEX_H
@@ -12,8 +11,7 @@
 
 struct kap_silence_index;
 
-/* Returns an empty index with space for `capacity` silences. */
-struct kap_silence_index *kap_silence_index_new(size_t capacity);
+struct kap_silence_index *kap_silence_index_new(void);
 void kap_silence_index_free(struct kap_silence_index *x); /* Accepts NULL. */
 /* Adds a silence that does not list its alerts. */
 void kap_silence_index_add(struct kap_silence_index *x, const struct kap_silence *s);

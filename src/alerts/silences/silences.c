@@ -337,7 +337,7 @@ struct search {
 
 static struct kap_silence_index *build_index(const struct set *set)
 {
-    struct kap_silence_index *index = kap_silence_index_new(set->n);
+    struct kap_silence_index *index = kap_silence_index_new();
     for (size_t i = set->n; i-- > 0;)
         if (set->v[i]->s.nalerts == 0)
             kap_silence_index_add(index, &set->v[i]->s);

@@ -12,9 +12,9 @@
 /* Appends a value, in quotes if a filter would otherwise split it or take its beginning for a part of the operator. */
 static void write_value(struct kap_str value, struct kap_buf *out)
 {
-    bool needs_quotes = value.n == 0 || value.p[0] == '~';
+    bool needs_quotes = value.n == 0 || strchr("~'=", value.p[0]);
     for (size_t i = 0; i < value.n; i++)
-        needs_quotes |= value.p[i] == '"' || isspace((unsigned char)value.p[i]);
+        needs_quotes |= value.p[i] == '"' || value.p[i] == ',' || isspace((unsigned char)value.p[i]);
     if (!needs_quotes) {
         kap_buf_add(out, value);
         return;

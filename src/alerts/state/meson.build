@@ -41,6 +41,8 @@ sources += files(
     'lifecycle/tasks.c',
     'listing/filter.c',
     'listing/list.c',
+    'listing/row_filter.c',
+    'listing/term_reader.c',
     'table/active_alert.c',
     'table/active_alert_codec.c',
     'table/clock_steps.c',

@@ -36,12 +36,12 @@ struct incident_ack {
     struct incident_ack *next;
     struct kap_arena *arena;
     struct kap_row_name row;
-    struct kap_str by, note, sent_to;
+    struct kap_str by, note, sent_to, filter;
     int64_t expires_ns;
 };
 
 void alerts_queue_incident_ack(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
-                               struct kap_str sent_to, int64_t expires_ns)
+                               struct kap_str sent_to, struct kap_str filter, int64_t expires_ns)
 {
     struct kap_alerts *a = ctx;
     struct kap_arena *arena = kap_arena_new_small();
@@ -52,6 +52,7 @@ void alerts_queue_incident_ack(void *ctx, struct kap_row_name row, struct kap_st
                                 kap_arena_str(arena, by),
                                 kap_arena_str(arena, note),
                                 kap_arena_str(arena, sent_to),
+                                kap_arena_str(arena, filter),
                                 expires_ns };
     kap_lock(&a->lock);
     c->next = a->incident_acks;
@@ -67,8 +68,8 @@ static void acknowledge_alert(struct kap_alerts *a, const struct incident_ack *c
     struct kap_silence s;
     struct kap_error err;
     json_t *entries = json_array();
-    kap_listed_alert_add_to_silence(alert, (struct kap_silence_alert){ .covers_incident = true, .sent_to = c->sent_to },
-                                    entries);
+    const struct kap_silence_alert like = { .covers_incident = true, .sent_to = c->sent_to, .filter = c->filter };
+    kap_listed_alert_add_to_silence(alert, like, entries);
     json_t *json = json_pack("{s:s, s:s, s:s%, s:s%, s:o}", "kind", "on-it", "until", "ok", "author", c->by.p, c->by.n,
                              "comment", c->note.p, c->note.n, "alerts", entries);
     enum kap_status status = kap_silence_read(json, now_ns, &s, &err);

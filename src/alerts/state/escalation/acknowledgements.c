@@ -13,6 +13,7 @@
 
 #include "alerts/notify/destination.h"
 #include "alerts/state/escalation/contacts.h"
+#include "alerts/state/listing/row_filter.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -36,14 +37,19 @@ struct ack_info {
     bool covers_incident;
     /* The receiver to whose alerts that is limited, or NULL. */
     const struct kap_sym *sent_to;
+    /* Receives the filter to whose alerts that is limited. May be NULL. */
+    struct kap_buf *filter;
 };
 
 /* Copies an acknowledgement into the struct ack_info at `ctx`. One that also notifies its person gets the time 0,
  * because it does not acknowledge the page that it causes. */
 static void read_ack(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
-    *(struct ack_info *)ctx = (struct ack_info){ a->notifies ? 0 : s->created_ns, a->covers_incident,
-                                                 a->sent_to.n ? kap_sym(a->sent_to) : NULL };
+    struct ack_info *ack = ctx;
+    *ack = (struct ack_info){ a->notifies ? 0 : s->created_ns, a->covers_incident,
+                              a->sent_to.n ? kap_sym(a->sent_to) : NULL, ack->filter };
+    if (ack->filter && a->filter.n)
+        kap_buf_add(ack->filter, a->filter);
 }
 
 /* Returns whether a contact's page was sent before the acknowledgement. A person who begins a shift, or who is asked
@@ -59,7 +65,7 @@ static bool is_page_acknowledged(const struct kap_active_alert *o, const struct 
 bool kap_nflog_is_acknowledged(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_nflog_entry *r,
                                int64_t wall_ns)
 {
-    struct ack_info ack;
+    struct ack_info ack = { 0 };
     return kap_due_find_acknowledgement(ts, o, wall_ns, read_ack, &ack) &&
            (!kap_is_contact(kap_sym_str(r->handler)) || is_page_acknowledged(o, r, ack.time_ns));
 }
@@ -243,12 +249,14 @@ static void reconcile_entry(struct kap_reconcile *v, const struct kap_nflog_entr
 /* Marks the storm's page as acknowledged if the row that sent it has ended, and so cannot be acknowledged itself. (A
  * storm is many related alerts that share one page: see storms.c.) That row is reconciled regularly while the storm
  * lasts, and then sends the acknowledgement. */
-static void acknowledge_storm(const struct kap_reconcile *v, const struct kap_sym *sent_to)
+static void acknowledge_storm(const struct kap_reconcile *v, const struct ack_info *ack)
 {
     struct kap_active_alert *holder;
     for (size_t at = 0; (holder = kap_table_match(&v->ts->table.by_storm, v->storm.key, &at));)
         holder->is_storm_acknowledged |= holder->storm_key == v->storm.key && holder->level == KAP_LEVEL_OK &&
-                                         (!sent_to || kap_row_was_sent_to(v->ts, holder, kap_sym_str(sent_to)));
+                                         (!ack->sent_to ||
+                                          kap_row_was_sent_to(v->ts, holder, kap_sym_str(ack->sent_to))) &&
+                                         kap_row_passes_filter(v->ts, holder, kap_buf_str(ack->filter));
 }
 
 /* Makes the alert due again at a destination whose acknowledgement has expired or was removed. A contact waits for its
@@ -265,13 +273,14 @@ static void end_acknowledgement(struct kap_reconcile *v, struct kap_nflog_entry 
 void kap_acknowledgement_reconcile(struct kap_reconcile *v)
 {
     struct kap_active_alert *o = v->alert;
-    struct ack_info ack = { .time_ns = v->now_ns };
+    KAP_AUTO_BUF struct kap_buf filter = { 0 };
+    struct ack_info ack = { .time_ns = v->now_ns, .filter = &filter };
     const bool is_open = o->level != KAP_LEVEL_OK;
     o->is_storm_acknowledged &= !is_open;
     const bool is_acknowledged = is_open ? kap_due_find_acknowledgement(v->ts, o, v->now_ns, read_ack, &ack)
                                          : o->is_storm_acknowledged;
     if (ack.covers_incident && v->storm.key)
-        acknowledge_storm(v, ack.sent_to);
+        acknowledge_storm(v, &ack);
     for (size_t i = 0; i < o->nflog_count; i++) {
         struct kap_nflog_entry *r = &o->nflog[i];
         /* A contact has just been paged although the alert is acknowledged, as at a change of shift. */

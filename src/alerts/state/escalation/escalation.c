@@ -19,6 +19,7 @@
 #include "alerts/state/escalation/handovers.h"
 #include "alerts/state/events/identity.h"
 #include "alerts/state/escalation/stand_ins.h"
+#include "alerts/state/listing/row_filter.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -188,7 +189,7 @@ struct acknowledgement {
     struct kap_arena *arena;
     struct kap_str by, note;
     int64_t created_ns, expires_ns;
-    /* The acknowledgement's entry for this alert. Of its strings, only `sent_to` is copied and may be used. */
+    /* The acknowledgement's entry for this alert. Of its strings, only `sent_to` and `filter` may be used. */
     struct kap_silence_alert entry;
 };
 
@@ -202,6 +203,7 @@ static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const s
                                      s->expires_ns,
                                      *a };
     ret->entry.sent_to = kap_arena_str(ret->arena, a->sent_to);
+    ret->entry.filter = kap_arena_str(ret->arena, a->filter);
 }
 
 /* Records the row's present acknowledgement or handover, and pauses the escalation for a new one. It also answers the
@@ -349,10 +351,13 @@ static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalati
         return false;
     if (!is_of_same_rule(v, earlier) || (a.entry.sent_to.n && !concerns_receiver(v, e, earlier, a.entry.sent_to)))
         return false;
+    if (!kap_row_passes_filter(v->ts, v->alert, a.entry.filter))
+        return false;
     struct kap_effect *to = kap_effects_add(v->effects, KAP_EFFECT_COPY_ACK, kap_row_get_name(v->alert));
     to->by = kap_arena_str(v->effects->arena, a.by);
     to->note = kap_arena_str(v->effects->arena, a.note);
     to->handler = kap_arena_str(v->effects->arena, a.entry.sent_to);
+    to->filter = kap_arena_str(v->effects->arena, a.entry.filter);
     to->time_ns = a.expires_ns;
     e->ack_copied_ns = v->now_ns;
     return true;

@@ -4,6 +4,7 @@
 
 #include "alerts/silences/mistakes.h"
 #include "alerts/state/listing/listed_event.h"
+#include "alerts/state/listing/term_reader.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/arena.h"
 #include "base/memory/mem.h"
@@ -55,32 +56,6 @@ static bool contains(struct kap_str s, struct kap_str what)
 
 /* --- Parsing --- */
 
-/* Takes the next term from `*rest`, and copies it without its quotes to the arena. Sets `*quoted_at` to the offset of
- * its first quoted part, or to SIZE_MAX. Returns false if no term is left. */
-static bool next_term(struct kap_str *rest, struct kap_arena *arena, struct kap_str *ret, size_t *quoted_at)
-{
-    while (rest->n && isspace((unsigned char)rest->p[0]))
-        *rest = kap_strn(rest->p + 1, rest->n - 1);
-    char *to = kap_arena_alloc(arena, rest->n + 1);
-    size_t n = 0, i = 0;
-    bool quoted = false;
-    *quoted_at = SIZE_MAX;
-    for (; i < rest->n && (quoted || !isspace((unsigned char)rest->p[i])); i++) {
-        if (rest->p[i] == '"') {
-            quoted = !quoted;
-            if (*quoted_at == SIZE_MAX)
-                *quoted_at = n;
-        } else {
-            if (quoted && rest->p[i] == '\\' && i + 1 < rest->n && strchr("\"\\", rest->p[i + 1]))
-                i++;
-            to[n++] = rest->p[i];
-        }
-    }
-    *rest = kap_strn(rest->p + i, rest->n - i);
-    *ret = kap_strn(to, n);
-    return i > 0;
-}
-
 static enum subject parse_subject(struct kap_str key)
 {
     static const char *const names[] = {
@@ -92,17 +67,14 @@ static enum subject parse_subject(struct kap_str key)
     return TAG;
 }
 
-/* Replaces level>=LEVEL, which has been split at its = sign, by a regular expression for the levels that it accepts. */
-static enum kap_status expand_lowest_level(struct kap_matcher *m, struct kap_error *err)
+/* Returns the regular expression for level>=LEVEL, whose level the reader of terms has checked. */
+static struct kap_str expand_lowest_level(struct kap_str name)
 {
     static const char *const patterns[] = { "ok|info|warning|critical", "info|warning|critical", "warning|critical",
                                             "critical" };
-    enum kap_level level;
-    if (!kap_level_parse(m->value, &level))
-        return kap_fail(err, KAP_EINVAL, "filter: write level>=warning, or another level");
-    m->name = KAP_STR("level");
-    m->value = kap_str(patterns[level]);
-    return KAP_OK;
+    enum kap_level level = KAP_LEVEL_OK;
+    (void)kap_level_parse(name, &level);
+    return kap_str(patterns[level]);
 }
 
 /* Returns the name without the prefix "tag.", or an empty text if it has no such prefix. */
@@ -111,25 +83,31 @@ static struct kap_str strip_tag_prefix(struct kap_str name)
     return kap_str_has_prefix(name, KAP_STR("tag.")) ? kap_strn(name.p + 4, name.n - 4) : KAP_STR("");
 }
 
-/* Parses a term such as tag=a, tag!=a, tag=~a or tag!~a. A term without an operator, or with quotes before it, is a
- * text to search for. */
-static enum kap_status parse_term(struct term *term, struct kap_str text, size_t quoted_at, struct kap_error *err)
+/* Returns whether a term with this name tests two values (kap_event_find_second_value()). */
+static bool has_second_value(struct kap_str name)
 {
-    bool is_regex;
-    if (!kap_matcher_split(text, quoted_at, &term->matcher, &is_regex)) {
-        char *lowered = (char *)(uintptr_t)text.p; /* The text is the filter's own copy, so it may be changed. */
-        for (size_t i = 0; i < text.n; i++)
+    return kap_str_is(name, "team") || kap_str_is(name, "task") || kap_str_is(name, "alertname") ||
+           kap_str_is(name, "severity");
+}
+
+/* Gives a term its meaning. The strings of `read` belong to the filter. */
+static enum kap_status compile_term(struct term *term, struct kap_term read, bool is_for_list, struct kap_error *err)
+{
+    if (!read.op) {
+        char *lowered = (char *)(uintptr_t)read.value.p;
+        for (size_t i = 0; i < read.value.n; i++)
             lowered[i] = lower(lowered[i]);
-        *term = (struct term){ .subject = ANY, .matcher.value = text };
+        *term = (struct term){ .subject = ANY, .matcher.value = read.value };
         return KAP_OK;
     }
-    if (kap_str_is(term->matcher.name, "level>") && term->matcher.is_equal && !is_regex) {
-        KAP_TRY(expand_lowest_level(&term->matcher, err));
-        is_regex = true;
-    }
-    const struct kap_str key = term->matcher.name;
-    term->matcher.is_loose = true;
+    const struct kap_str key = read.name;
+    const bool is_regex = read.op[0] == '>' || read.op[1] == '~';
     term->subject = parse_subject(key);
+    term->matcher = (struct kap_matcher){ .name = key,
+                                          .value = read.op[0] == '>' ? expand_lowest_level(read.value) : read.value,
+                                          .is_equal = read.op[0] != '!',
+                                          .is_loose = true,
+                                          .is_term = is_for_list && has_second_value(key) };
     if (term->subject == NO_DATA && !kap_str_is(term->matcher.value, "true") &&
         !kap_str_is(term->matcher.value, "false")) {
         int64_t age_ns;
@@ -142,33 +120,53 @@ static enum kap_status parse_term(struct term *term, struct kap_str text, size_t
     enum kap_level level;
     if (term->subject == LEVEL && !is_regex && kap_level_parse(term->matcher.value, &level))
         term->matcher.value = kap_str(kap_level_name(level));
+    /* A name that was never interned cannot be a tag of a listed alert, and gives NULL. */
     if (term->subject == TAG)
-        term->tag = kap_sym_find(key); /* A name that was never interned cannot be a tag, and gives NULL. */
+        term->tag = is_for_list ? kap_sym_find(key) : kap_sym(key);
     if (term->subject == TAG && strip_tag_prefix(key).n)
-        term->unprefixed_tag = kap_sym_find(strip_tag_prefix(key));
+        term->unprefixed_tag = is_for_list ? kap_sym_find(strip_tag_prefix(key)) : kap_sym(strip_tag_prefix(key));
     if (is_regex && kap_matcher_compile(&term->matcher, err) != KAP_OK)
         return kap_wrap(err, "filter: \"%.*s\"", KAP_STR_ARG(term->matcher.value));
     return KAP_OK;
 }
 
-enum kap_status kap_alert_filter_new(struct kap_str text, struct kap_alert_filter **ret, struct kap_error *err)
+static enum kap_status read_terms(struct kap_alert_filter *f, struct kap_str text, bool is_for_list,
+                                  struct kap_error *err)
+{
+    struct kap_term_reader r = kap_term_reader_make(kap_arena_str(f->arena, text), is_for_list);
+    while (r.rest.n || (f->n == 0 && !is_for_list)) {
+        struct kap_term read;
+        if (kap_term_read(&r, f->arena, &read, err) != KAP_OK)
+            return is_for_list ? kap_wrap(err, "filter") : KAP_EINVAL;
+        if (f->n == KAP_FILTER_TERMS_MAX)
+            return kap_fail(err, KAP_ELIMIT, "filter: at most %d terms", KAP_FILTER_TERMS_MAX);
+        KAP_TRY(compile_term(&f->terms[f->n++], read, is_for_list, err));
+    }
+    return KAP_OK;
+}
+
+static enum kap_status parse_filter(struct kap_str text, bool is_for_list, struct kap_alert_filter **ret,
+                                    struct kap_error *err)
 {
     struct kap_alert_filter *f = KAP_NEW(struct kap_alert_filter);
-    struct kap_str term;
-    size_t quoted_at;
-    enum kap_status st = KAP_OK;
     f->arena = kap_arena_new_small();
-    while (st == KAP_OK && next_term(&text, f->arena, &term, &quoted_at)) {
-        if (f->n == KAP_FILTER_TERMS_MAX)
-            st = kap_fail(err, KAP_ELIMIT, "filter: at most %d terms", KAP_FILTER_TERMS_MAX);
-        else
-            st = parse_term(&f->terms[f->n++], term, quoted_at, err);
-    }
+    const enum kap_status st = read_terms(f, text, is_for_list, err);
     if (st == KAP_OK)
         *ret = f;
     else
         kap_alert_filter_free(f);
     return st;
+}
+
+enum kap_status kap_alert_filter_new(struct kap_str text, struct kap_alert_filter **ret, struct kap_error *err)
+{
+    return parse_filter(text, true, ret, err);
+}
+
+enum kap_status kap_alert_filter_new_for_match(struct kap_str text, struct kap_alert_filter **ret,
+                                               struct kap_error *err)
+{
+    return parse_filter(text, false, ret, err);
 }
 
 void kap_alert_filter_free(struct kap_alert_filter *f)
@@ -227,6 +225,20 @@ static const struct kap_str *find_tag(const struct term *term, const struct kap_
     return value || !term->unprefixed_tag ? value : kap_tags_get(tags, term->unprefixed_tag);
 }
 
+/* Matches a term about `label` as a silence does, in each topic of the alert. For = and =~ one must match, and for !=
+ * and !~ all must. */
+static bool label_matches_in_topics(struct kap_matcher m, const char *label, const struct kap_listed_alert *a)
+{
+    struct kap_event ev = kap_listed_alert_as_event(a);
+    m.name = kap_str(label);
+    bool matches = kap_matcher_matches(&m, &ev);
+    for (size_t i = 1; i < a->ntopics && matches != m.is_equal; i++) {
+        ev.topic = kap_sym_str(a->topics[i]);
+        matches = kap_matcher_matches(&m, &ev);
+    }
+    return matches;
+}
+
 /* Returns whether the alert matches the term. An ended alert counts with its highest level, and a missing tag counts as
  * empty. */
 static bool term_matches(const struct term *term, const struct kap_listed_alert *a)
@@ -234,7 +246,7 @@ static bool term_matches(const struct term *term, const struct kap_listed_alert 
     const struct kap_matcher *m = &term->matcher;
     switch (term->subject) {
     case ANY: return alert_contains(m->value, a);
-    case TASK: return kap_matcher_matches_value(m, a->task);
+    case TASK: return a->task.n ? label_matches_in_topics(*m, "alertname", a) : kap_matcher_matches_value(m, a->task);
     case EVENT: return kap_matcher_matches_value(m, a->id);
     case LEVEL: return kap_matcher_matches_value(m, kap_str(kap_level_name(a->ended_ns ? a->worst : a->level)));
     case NO_DATA:
@@ -244,6 +256,8 @@ static bool term_matches(const struct term *term, const struct kap_listed_alert 
     case TOPIC: return topics_match(m, a);
     case TAG: break;
     }
+    if (a->origin && kap_str_is(m->name, "team"))
+        return label_matches_in_topics(*m, "team", a);
     const struct kap_str *tag = find_tag(term, a->tags);
     if (!is_about_label(m))
         return kap_matcher_matches_value(m, tag ? *tag : KAP_STR(""));
@@ -265,17 +279,6 @@ bool kap_alert_filter_matches(const struct kap_alert_filter *f, const struct kap
 static bool is_about_plain_tag(const struct term *term)
 {
     return term->subject == TAG && !is_about_label(&term->matcher);
-}
-
-void kap_alert_filter_intern_tags(struct kap_alert_filter *f)
-{
-    for (struct term *term = f->terms; term < f->terms + f->n; term++) {
-        const struct kap_str unprefixed = strip_tag_prefix(term->matcher.name);
-        if (term->subject != TAG)
-            continue;
-        term->tag = kap_sym(term->matcher.name);
-        term->unprefixed_tag = unprefixed.n ? kap_sym(unprefixed) : NULL;
-    }
 }
 
 /* Returns the text of the event's field with the term's name, or NULL if it has none. Users often cannot see whether a
@@ -396,6 +399,8 @@ static enum kap_status append_matcher(json_t *matchers, struct kap_str label, co
     write_regex(term, &regex);
     json_t *matcher = json_pack("{s:s%, s:s%, s:b, s:b}", "name", label.p, label.n, "value", regex.p, regex.n,
                                 "isRegex", true, "isEqual", term->matcher.is_equal);
+    if (term->matcher.is_term && has_second_value(label))
+        json_object_set_new(matcher, "isTerm", json_true());
     if (json_array_append_new(matchers, matcher) != 0)
         return kap_fail(err, KAP_EINVAL, "filter: it must be valid UTF-8, and \"matchers\" must be a list");
     return KAP_OK;

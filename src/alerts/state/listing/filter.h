@@ -2,12 +2,13 @@
  *
  *     disk host=db-* team!=shop path=~/var.* level=critical "two words"
  *
- * Terms are separated by spaces, and all of them must match. KEY=PATTERN matches a tag, or one of task, topic, level
- * and event. A tag with one of these names is written "tag.topic". '*' matches any text and '?' any character, and the
- * operators =~ and !~ take a regular expression. level>=warning selects that level and the higher ones. Any other term
- * is searched for in the ID, the message, the task and the tags. Case is ignored. no-data=true selects the open alerts
- * whose data have stopped, and no-data=24h those whose data stopped at least that long before the filter was created.
- * `alertname` and `severity` also match the labels that Alertmanager's API shows (alerts/silences/matcher.h).
+ * All terms must match, and term_reader.h has the ways to write them. KEY=PATTERN matches a tag, or one of task, topic,
+ * level and event. A tag with one of these names is written "tag.topic". '*' matches any text and '?' any character,
+ * and the operators =~ and !~ take a regular expression. level>=warning selects that level and the higher ones. Any
+ * other term is searched for in the ID, the message, the task and the tags. Case is ignored. no-data=true selects the
+ * open alerts whose data have stopped, and no-data=24h those whose data stopped at least that long before the filter
+ * was created. `alertname` and `severity` also match the labels that Alertmanager's API shows, and `team` the team to
+ * which an alert is addressed (alerts/silences/matcher.h).
  *
  * Ownership: the caller owns a filter. Threads: a filter is read-only once it is created. */
 #ifndef KAP_ALERTS_STATE_FILTER_H
@@ -41,8 +42,10 @@ enum kap_status kap_alert_filter_expand_in_silence(json_t *json, struct kap_erro
 
 /* --- Filters that select the events of a handler. They have neither a text to search for nor no-data. --- */
 
-/* Makes the filter find its tags even if no point has had them yet. Their names then stay in memory. */
-void kap_alert_filter_intern_tags(struct kap_alert_filter *f);
+/* Parses such a filter. It finds its tags even if no point has had them yet, so their names stay in memory. Its `team`
+ * is only a tag and its `task` only a task, because stored definitions must keep their receivers. */
+enum kap_status kap_alert_filter_new_for_match(struct kap_str text, struct kap_alert_filter **ret,
+                                               struct kap_error *err);
 /* Returns whether the event matches all terms. A field with a text stands in for a missing tag. With
  * `skips_missing_tags`, a term counts only if the event has one of the two. */
 bool kap_alert_filter_matches_event(const struct kap_alert_filter *f, const struct kap_event *ev,

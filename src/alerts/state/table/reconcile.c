@@ -114,7 +114,7 @@ static void run_effect(struct kap_topics *ts, const struct kap_effect *e)
     } else if (e->kind == KAP_EFFECT_RAISE && d->raise) {
         d->raise(d->ctx, e->ev);
     } else if (e->kind == KAP_EFFECT_COPY_ACK && d->copy_acknowledgement) {
-        d->copy_acknowledgement(d->ctx, e->row, e->by, e->note, e->handler, e->time_ns);
+        d->copy_acknowledgement(d->ctx, e->row, e->by, e->note, e->handler, e->filter, e->time_ns);
     }
 }
 

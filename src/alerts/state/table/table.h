@@ -96,9 +96,9 @@ struct kap_alert_table_driver {
      * only if the alert `holds_page` of the storm. */
     struct kap_storm (*find_storm)(void *ctx, const struct kap_listed_alert *a, bool holds_page);
     /* Asks the driver to acknowledge the alert with this author, note and expiry, because it has joined an incident
-     * that is acknowledged. `sent_to` is as in struct kap_silence_alert. */
+     * that is acknowledged. `sent_to` and `filter` are as in struct kap_silence_alert. */
     void (*copy_acknowledgement)(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
-                                 struct kap_str sent_to, int64_t expires_ns);
+                                 struct kap_str sent_to, struct kap_str filter, int64_t expires_ns);
 };
 
 /* --- Events and the results of their deliveries --- */

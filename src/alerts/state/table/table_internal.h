@@ -33,8 +33,8 @@ struct kap_effect {
     /* Reference to the internal handler that gets the event, or NULL if `handler` names an external one. */
     struct kap_handler *internal;
     /* For a notification, the handler's ID and the note for followers. For a copied acknowledgement, `by` and `note`
-     * are its author and comment, and `handler` is the receiver that it is limited to. */
-    struct kap_str handler, by, note;
+     * are its author and comment, and it is limited to the receiver `handler` and to `filter`. */
+    struct kap_str handler, by, note, filter;
     struct kap_row_name row;
     /* For a change or the page of a brief alert, the time of the row's latest event. For a copied acknowledgement, its
      * expiry. */

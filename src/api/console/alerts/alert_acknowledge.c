@@ -13,6 +13,7 @@
 #include "api/console/alerts/alert_acknowledge.h"
 
 #include "alerts/state/events/posted_event.h"
+#include "alerts/state/listing/term_reader.h"
 #include "api/console/alerts/alert_incident.h"
 #include "api/console/alerts/alert_retire.h"
 #include "api/v1/resource.h"
@@ -57,6 +58,9 @@ struct targets {
     bool has_raised_alert;
     /* The flags that each element of `entries` gets. */
     struct kap_silence_alert entry_flags;
+    /* The targets are one user's share of an incident. A note or a takeover must not widen what that user has covered,
+     * although the list may have no filter by now. */
+    bool keeps_scope;
     /* When the acknowledgement expires, or 0 if it does not. */
     int64_t expires_ns;
     /* Sends a command for one alert, and returns false if the command does not apply to it. NULL if the request is
@@ -82,6 +86,37 @@ static json_t *make_json_string(struct kap_str s)
     return json_stringn(s.p, s.n);
 }
 
+/* The context of keep_scope(): the flags to change, and the arena for their texts. */
+struct scope_copy {
+    struct kap_arena *arena;
+    struct kap_silence_alert flags;
+};
+
+/* Narrows the flags of a new entry to what the acknowledgement that it replaces has covered. */
+static void keep_scope(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *replaced)
+{
+    struct scope_copy *copy = ctx;
+    struct kap_silence_alert *flags = &copy->flags;
+    const bool has_other_filter = flags->filter.n && replaced->filter.n && !kap_str_eq(flags->filter, replaced->filter);
+    flags->covers_incident = replaced->covers_incident && !has_other_filter;
+    flags->sent_to = kap_arena_str(copy->arena, replaced->sent_to);
+    if (!flags->covers_incident)
+        flags->filter = KAP_STR("");
+    else if (replaced->filter.n)
+        flags->filter = kap_arena_str(copy->arena, replaced->filter);
+}
+
+/* Returns the flags of the alert's entries. */
+static struct kap_silence_alert choose_entry_flags(const struct targets *t, const struct kap_listed_alert *a)
+{
+    if (!t->keeps_scope)
+        return t->entry_flags;
+    struct scope_copy copy = { kap_request_arena(t->rq), t->entry_flags };
+    (void)kap_silences_find_ack(kap_stored_silences_registry(t->api->silences), kap_sym_str(a->topics[0]), a->id,
+                                &a->timestamps, kap_clock_wall(t->api->clock), keep_scope, &copy);
+    return copy.flags;
+}
+
 /* Adds an alert to the targets. For a command, also sends it and notes the alert for the audit. */
 static void add_target(struct targets *t, const struct kap_listed_alert *a)
 {
@@ -93,13 +128,14 @@ static void add_target(struct targets *t, const struct kap_listed_alert *a)
         return;
     if (t->send_command)
         kap_actor_note_subject("alert", kap_sym_str(a->topics[0]), a->id);
-    kap_listed_alert_add_to_silence(a, t->entry_flags, t->entries);
+    const struct kap_silence_alert flags = choose_entry_flags(t, a);
+    kap_listed_alert_add_to_silence(a, flags, t->entries);
     /* An acknowledgement that is to be removed or replaced may still name the alert by its former topic. */
     if (a->former_topic) {
         struct kap_listed_alert former = *a;
         former.topics = &a->former_topic;
         former.ntopics = 1;
-        kap_listed_alert_add_to_silence(&former, t->entry_flags, t->entries);
+        kap_listed_alert_add_to_silence(&former, flags, t->entries);
     }
     t->nalerts++;
     t->has_raised_alert |= kap_alert_is_raised(a);
@@ -139,6 +175,23 @@ static bool add_named_alerts(struct targets *t, struct kap_listing *listing, con
     return true;
 }
 
+/* Returns one filter for both the filter and the levels of a selection. The term about the level comes first, because
+ * `filter` may end with an operator. */
+static struct kap_str write_scope(const struct alert_selection *s, struct kap_str filter)
+{
+    KAP_AUTO_BUF struct kap_buf levels = { 0 };
+    bool has_all_levels = true;
+    for (enum kap_level level = KAP_LEVEL_INFO; level <= KAP_LEVEL_CRITICAL; level++) {
+        has_all_levels &= s->levels >> level & 1;
+        if (s->levels >> level & 1)
+            kap_buf_addf(&levels, "%s%s", levels.n ? "|" : "level=~", kap_level_name(level));
+    }
+    const struct kap_str terms = kap_term_reader_make(filter, true).rest;
+    if (has_all_levels || levels.n == 0)
+        return terms;
+    return kap_str_trim(kap_str(kap_arena_printf(s->arena, "%s %.*s", levels.p, KAP_STR_ARG(terms))));
+}
+
 /* Adds the open alerts of a folded row or an incident, as a list with the same filter, state and level shows them.
  * `fold` is the row's key or the incident's ID. "taken-by" in the body keeps only the alerts that this user has
  * acknowledged. */
@@ -152,10 +205,13 @@ static enum kap_status add_row_alerts(struct targets *t, struct alert_selection 
             s->items[n++] = s->items[i];
     s->n = n;
     t->entry_flags.covers_incident = alert_is_incident_id(fold) || kap_json_get_str(body, "incident").n;
-    if (t->entry_flags.covers_incident)
+    if (t->entry_flags.covers_incident) {
+        t->entry_flags.filter = write_scope(s, kap_json_get_str(body, "filter"));
+        t->keeps_scope = taken_by.n > 0;
         KAP_TRY(alert_keep_incident(s, fold, err));
-    else
+    } else {
         KAP_TRY(alert_fold_keep_row(fold, s->items, &s->n, s->arena, err));
+    }
     /* Commands take the lock of the alerts, which comes before that of the incidents in the lock order. */
     alert_unlock_incidents(s);
     for (size_t i = 0; i < s->n; i++)
@@ -314,6 +370,27 @@ static bool check_no_conflict(const struct targets *t, struct kap_str by)
         find_acknowledgement(t, v, report_conflict, &r);
     }
     return !r.found;
+}
+
+static void skip_silence(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+}
+
+/* Returns whether any target has an acknowledgement or a handover. Deleting the new one would not bring that back. */
+static bool has_earlier_response(const struct targets *t)
+{
+    struct kap_silences *all = kap_stored_silences_registry(t->api->silences);
+    const int64_t now_ns = kap_clock_wall(t->api->clock);
+    for (size_t i = 0; i < json_array_size(t->entries); i++) {
+        const json_t *entry = json_array_get(t->entries, i);
+        const struct kap_row_name row = { kap_json_get_str(entry, "topic"), kap_json_get_str(entry, "event") };
+        struct kap_alert_timestamps timestamps;
+        (void)kap_topics_get_timestamps(t->api->topics, row, &timestamps);
+        if (kap_silences_find_ack(all, row.topic, row.id, &timestamps, now_ns, skip_silence, NULL) ||
+            kap_silences_find_handover(all, row.topic, row.id, &timestamps, now_ns, skip_silence, NULL))
+            return true;
+    }
+    return false;
 }
 
 /* --- Removing acknowledgements --- */
@@ -592,6 +669,8 @@ static void handle_acknowledge(void *ctx, struct kap_request *rq)
         struct kap_json j;
         kap_json_init(&j, &shown, true);
         kap_json_object(&j);
+        if (has_earlier_response(&t))
+            kap_json_member_bool(&j, "replaces", true);
         kap_json_member_array(&j, "silences");
         if (note.n > NOTE_MAX) {
             kap_reply_error(rq, 400, "\"note\" is too long: at most %d bytes", NOTE_MAX);

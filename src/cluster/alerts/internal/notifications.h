@@ -39,7 +39,7 @@ void alerts_changes_free(struct kap_alerts *a);
 /* Queues the acknowledgement of the alert `row`, which has joined an acknowledged incident (a group of related alerts).
  * `by`, `note` and `expires_ns` are its author, comment and time of expiry. */
 void alerts_queue_incident_ack(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
-                               struct kap_str sent_to, int64_t expires_ns);
+                               struct kap_str sent_to, struct kap_str filter, int64_t expires_ns);
 /* Records a delivery attempt in the history. Runs on a thread of the dispatcher. */
 void alerts_record_attempt(void *ctx, const struct kap_dispatch_attempt *t);
 /* Appends the names of the incidents of the events. Returns true if those that are not OK belong to one incident. Runs

@@ -62,7 +62,7 @@ TEST(a_filter_and_its_silence_get_the_same_warning)
         { "host=db1 host=db2", "write 'host=~db1|db2'" },
         { "host=db* host=web?", "write 'host=~db.*|web.'" },
         { "topic=db topic=web", "write 'topic=~db|web'" },
-        { "host==db1", "write host=db1" },
+        { "host=\"=db1\"", "write host=db1" },
         { "levle=critical", "a tag named levle; did you mean level?" },
         { "host=db1 leve=WARN", "did you mean level?" },
         { "Level=critical", "did you mean level?" },

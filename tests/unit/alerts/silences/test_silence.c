@@ -2,6 +2,7 @@
 #include "seeded.h"
 #include "alerts/state/sample.h"
 
+#include "alerts/silences/required_texts.h"
 #include "alerts/silences/silences.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -363,11 +364,15 @@ static const char *choose_text(struct kap_random *r, const char *const *pieces, 
 
 static void add_random_silence(struct kap_silences *ss, struct kap_random *r, struct kap_arena *arena)
 {
-    static const char *const pieces[] = { "a",    "a",  "a",   "b",      "b", "ä", "?", "*",    "+",
-                                          ".",    ".*", "{0}", "[ab]",   "|", "(", ")", "(b)?", "(a|b)",
-                                          "(?i)", "A",  "\\b", "\\Q\\E", "$", "^", "-", ")*(",  "[(])*(" };
+    static const char *const pieces[] = { "a",      "a",    "a",     "b",        "b",     "ä",           "?",
+                                          "*",      "+",    ".",     ".*",       "{0}",   "[ab]",        "|",
+                                          "(",      ")",    "(b)?",  "(a|b)",    "(?i)",  "A",           "\\b",
+                                          "\\Q\\E", "$",    "^",     "-",        ")*(",   "[(])*(",      "k",
+                                          "\\.",    "[]a]", "{1,2}", "(?:a|b-)", "\\x61", "[[:alpha:]|]" };
     const char *pattern = choose_text(r, pieces, KAP_COUNT(pieces), arena);
-    const uint64_t form = kap_random_below(r, 4);
+    const uint64_t form = KAP_MIN(kap_random_below(r, 6), kap_random_below(r, 2) ? 2U : 3U);
+    if (form == 2 && kap_random_below(r, 2))
+        pattern = kap_arena_printf(arena, "(?i)%s", pattern);
     json_auto_t *json = form == 0   ? json_pack("{s:{s:s}}", "tags", "host", pattern)
                         : form == 1 ? json_pack("{s:s}", "event", pattern)
                                     : json_pack("{s:[{s:s, s:s, s:b, s:b}]}", "matchers", "name", "host", "value",
@@ -392,7 +397,7 @@ static void count_if_matching(void *ctx, const struct kap_silence *s)
 
 static void compare_index_with_scan(struct kap_random *r)
 {
-    static const char *const letters[] = { "a", "a", "b", "ä", "A", "-" };
+    static const char *const letters[] = { "a", "a", "b", "ä", "A", "-", "Ä", ".", "\xe2\x84\xaa" };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_silences *ss = kap_silences_new();
     for (int i = 0; i < 60; i++)
@@ -414,6 +419,40 @@ static void compare_index_with_scan(struct kap_random *r)
 TEST(the_index_finds_each_matching_silence_once)
 {
     for_seeds(100, compare_index_with_scan);
+}
+
+/* Prices the texts that many silences share as the index does after a few of them. */
+static size_t rate_text(void *ctx, struct kap_required_text required)
+{
+    return (kap_str_is(required.text, "critical") ? 10 : 0) + required.place;
+}
+
+TEST(each_usual_form_requires_a_text_of_its_own)
+{
+    /* The texts are written as wildcard patterns. */
+    static const char *const cases[][2] = { { "db1", "db1" },
+                                            { "(?i)db-.*", "db-*" },
+                                            { "db1:9100|db2:9100", "db1:9100 db2:9100" },
+                                            { "^(db1|web\\.2)$", "db1* web.2*" },
+                                            { "(?:db1|db2):9100", "db1* db2*" },
+                                            { ".*-17\\.example", "*-17.example*" },
+                                            { "dbs?[0-9]{2}", "db*" },
+                                            { "db|.*", "critical" } };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        json_auto_t *json = json_pack("{s:s, s:[{s:s, s:s}, {s:s, s:s, s:b}]}", "duration", "1h", "matchers", "name",
+                                      "severity", "value", "critical", "name", "host", "value", cases[i][0], "isRegex",
+                                      true);
+        KAP_AUTO_BUF struct kap_buf texts = { 0 };
+        struct kap_silence s;
+        struct kap_error err;
+        OK(kap_silence_read(json, KAP_S, &s, &err), &err);
+        const struct kap_required_texts all = kap_silence_find_required_texts(&s, rate_text, NULL, s.arena);
+        for (size_t k = 0; k < all.n; k++)
+            kap_buf_addf(&texts, "%s%s%.*s%s", k ? " " : "", all.v[k].place == KAP_TEXT_ANYWHERE ? "*" : "",
+                         KAP_STR_ARG(all.v[k].text), all.v[k].place == KAP_TEXT_WHOLE ? "" : "*");
+        STR_EQ(kap_buf_str(&texts), cases[i][1]);
+        kap_silence_done(&s);
+    }
 }
 
 TEST(a_silence_that_is_not_active_yet_has_hits)

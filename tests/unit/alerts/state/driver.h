@@ -414,7 +414,7 @@ static inline struct kap_storm storm(void *ctx, const struct kap_listed_alert *a
 }
 
 static inline void cover(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
-                         struct kap_str sent_to, int64_t expires_ns)
+                         struct kap_str sent_to, struct kap_str filter, int64_t expires_ns)
 {
     kap_buf_addf(&((struct world *)ctx)->covered, "%.*s by %.*s", KAP_STR_ARG(row.id), KAP_STR_ARG(by));
 }

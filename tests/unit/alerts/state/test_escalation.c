@@ -755,6 +755,18 @@ WORLD_TEST(the_acknowledgement_of_an_incident_covers_alerts_that_are_not_worse)
     STR_EQ(kap_buf_str(&w->covered), "same by ann");
 }
 
+WORLD_TEST(the_acknowledgement_of_an_incident_covers_only_alerts_within_its_filter)
+{
+    w->elder = row_of("t", "x");
+    page(w, KAP_LEVEL_CRITICAL);
+    acknowledge(w, w->elder, "ann",
+                (struct kap_silence_alert){ .covers_incident = true, .filter = KAP_STR("event=db* topic=t") });
+    submit(w, event_now(w, "t", "web1", KAP_LEVEL_CRITICAL));
+    submit(w, event_now(w, "t", "db1", KAP_LEVEL_CRITICAL));
+    advance(w, 2 * KAP_S);
+    STR_EQ(kap_buf_str(&w->covered), "db1 by ann");
+}
+
 WORLD_TEST(the_acknowledgement_of_an_incident_does_not_cover_another_rule)
 {
     w->elder = row_of("t", "x");
