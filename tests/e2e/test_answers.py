@@ -306,6 +306,41 @@ class Storm(unittest.TestCase):
                          [(what, page['dedup_key']) for what in ('trigger', 'acknowledge', 'resolve')])
 
 
+class SharedAlerts(unittest.TestCase):
+    def setUp(self):
+        self.phone = Endpoint()
+        self.addCleanup(self.phone.server.shutdown)
+        cluster = self.enterContext(Cluster(BUILD, ['serverA'], f'[ntfy]\n  enabled = true\n  url = "{self.phone.url}"\n'))
+        configure(cluster.members)
+        [self.a] = cluster.start().members
+        self.a.post('/oncall/people', {'id': 'ann', 'contacts': [{'kind': 'ntfy', 'options': {'topic': 'ann'}}]})
+        self.a.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}]})
+
+    def read_page(self):
+        """Returns the path and the page of the first link."""
+        link = path_of(wait_for('the phone rings', lambda: self.phone.bodies[:1])[0]['actions'][0]['url'])
+        return link, self.a.request('GET', link, headers=HTML)[1]
+
+    def test_unacknowledging_leaves_the_alerts_of_a_colleague(self):
+        self.a.post('/alerts/topics/disk/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
+        self.a.post('/tasks', {'id': 'disks', 'type': 'stream', 'script': TASK, 'status': 'enabled'})
+        self.a.write(''.join(f'disk,host=h{i} used=99\n' for i in range(20)), db='telegraf')
+        wait_for('the link has all alerts', lambda: '20 open alerts' in self.read_page()[1])
+        self.a.post('/alerts/take', {'alerts': [{'topic': 'disk', 'id': 'h7'}], 'by': 'eva'})
+        for action, names in ('take', ['ann'] * 19 + ['eva']), ('release', ['eva']):
+            link, page = self.read_page()
+            seen = page.split('name="seen" value="')[1].split('"')[0]
+            self.assertEqual(self.a.request('POST', link, f'do={action}&seen={seen}')[0], 200)
+            self.assertEqual(sorted(alert['by']['name'] for alert in self.a.get('/alerts/events?state=taken')['events']), names)
+
+    def test_an_alert_for_a_team_has_its_description_and_is_found_by_the_team(self):
+        self.a.request('POST', '/v2/alerts', {'message': 'Orders fail', 'description': 'The queue is full', 'responders': [{'name': 'db'}]})
+        self.assertIn('<p>The queue is full', self.read_page()[1])
+        self.assertEqual([self.a.get(f'/alerts/events?filter={text}')['total'] for text in ('team=db', 'team=web', 'team!=db')], [1, 0, 0])
+        self.a.client('kapacitor', 'silence', 'add', 'team=db', '1h')
+        self.assertEqual(self.a.get('/alerts/events?state=silenced')['total'], 1)
+
+
 class Login(unittest.TestCase):
     def test_answers_need_no_login(self):
         phone = Endpoint()

@@ -1,5 +1,6 @@
 /* Names alerts, and finds those that a user names (see alert_names.h). Both topics and IDs may contain slashes, so a
- * name such as "db-07:/var" is first tried as TOPIC/ID, and then looked up in the list of all alerts. */
+ * name such as "db-07:/var" is first tried as TOPIC/ID, and then looked up by the server. Only titles, and
+ * the suggestions after a mistake, need the list of all alerts. */
 #include "alerts/alert_names.h"
 
 #include "alerts/incidents/incidents.h"
@@ -43,6 +44,7 @@ static enum kap_status fetch_page(struct kap_client *c, struct kap_alert_search 
     add_parameter(&path, "filter", search.filter);
     add_parameter(&path, "state", search.states);
     add_parameter(&path, "fold", search.incident);
+    add_parameter(&path, "name", search.name);
     KAP_TRY(kap_client_call_json(c, "GET", path.p, NULL, &response, err));
     warn_of_removal(response);
     json_array_extend(all, json_object_get(response, "events"));
@@ -184,14 +186,14 @@ static void index_alert(json_t *index, const char *text, json_t *alert)
         json_object_set(index, kap_buf_str(&shown).p, json_object_get(index, text));
 }
 
-/* Adds the IDs of the alerts in these states to `ids`, and their names and titles to `names`. Both map a text to the
+/* Adds the IDs of the selected alerts to `ids`, and their names and titles to `names`. Both map a text to the
  * array of its alerts. Texts that they already have stay as they are. */
-static enum kap_status index_alerts(struct kap_client *c, const char *states, json_t *ids, json_t *names,
+static enum kap_status index_alerts(struct kap_client *c, struct kap_alert_search search, json_t *ids, json_t *names,
                                     struct kap_error *err)
 {
     json_auto_t *all = NULL;
     size_t total;
-    KAP_TRY(kap_alerts_fetch(c, (struct kap_alert_search){ .states = states }, &all, &total, err));
+    KAP_TRY(kap_alerts_fetch(c, search, &all, &total, err));
     json_auto_t *unique_names = make_unique_names(all), *new_ids = json_object(), *new_names = json_object();
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *item = json_array_get(all, i);
@@ -218,15 +220,15 @@ static enum kap_status index_alerts(struct kap_client *c, const char *states, js
     return KAP_OK;
 }
 
-/* Fills `index` with all texts that stand for alerts, unless it is filled already. An open alert hides an ended one
- * with the same text, and an ID hides a name. */
-static enum kap_status fill_index(struct kap_client *c, json_t *index, struct kap_error *err)
+/* Fills `index` with all texts that stand for alerts, unless it is filled already. With `name`, it has only the alerts
+ * that may be meant by that. An open alert hides an ended one with the same text, and an ID hides a name. */
+static enum kap_status fill_index(struct kap_client *c, const char *name, json_t *index, struct kap_error *err)
 {
     json_auto_t *names = json_object();
     if (json_object_size(index))
         return KAP_OK;
-    KAP_TRY(index_alerts(c, KAP_OPEN_STATES, index, names, err));
-    KAP_TRY(index_alerts(c, "ended", index, names, err));
+    KAP_TRY(index_alerts(c, (struct kap_alert_search){ .states = KAP_OPEN_STATES, .name = name }, index, names, err));
+    KAP_TRY(index_alerts(c, (struct kap_alert_search){ .states = "ended", .name = name }, index, names, err));
     json_object_update_missing(index, names);
     return KAP_OK;
 }
@@ -242,12 +244,12 @@ static bool is_term(const char *word)
 
 enum kap_status kap_alerts_is_filter(struct kap_client *c, char **words, size_t n, bool *ret, struct kap_error *err)
 {
-    json_auto_t *index = json_object();
     *ret = false;
     for (size_t i = 0; i < n; i++) {
         if (!is_term(words[i]))
             continue;
-        KAP_TRY(fill_index(c, index, err));
+        json_auto_t *index = json_object();
+        KAP_TRY(fill_index(c, words[i], index, err));
         *ret = json_object_get(index, words[i]) == NULL;
         if (!*ret)
             break;
@@ -309,15 +311,23 @@ static int report_unresolved(json_t *index, const char *name)
     return kap_command_usage_error(what.p);
 }
 
-/* `index` is filled when it is first needed. */
-static int resolve_name(struct kap_client *c, const char *name, json_t *index, json_t *found, json_t *incidents)
+/* `all` is the index of all alerts, which is filled when it is first needed. */
+static int resolve_name(struct kap_client *c, const char *name, json_t *all, json_t *found, json_t *incidents)
 {
     struct kap_error err;
     const char *slash = strchr(name, '/');
     const enum kap_status st = slash ? probe_event(c, name, slash, &err) : KAP_ENOTFOUND;
     if (st == KAP_ETIMEOUT)
         return kap_program_report_error(&err);
-    if (st == KAP_ENOTFOUND && fill_index(c, index, &err) != KAP_OK)
+    json_auto_t *candidates = json_object();
+    if (st == KAP_ENOTFOUND && fill_index(c, name, candidates, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    json_t *index = json_object_get(candidates, name) ? candidates : all;
+    if (index == all && kap_alerts_probe_incident(c, name, &err) == KAP_OK) {
+        json_array_append_new(incidents, json_string(name));
+        return 0;
+    }
+    if (st == KAP_ENOTFOUND && index == all && fill_index(c, NULL, all, &err) != KAP_OK)
         return kap_program_report_error(&err);
     json_t *alerts = st == KAP_ENOTFOUND ? json_object_get(index, name) : NULL;
     const json_t *only = json_array_size(alerts) == 1 ? json_array_get(alerts, 0) : NULL;
@@ -325,8 +335,6 @@ static int resolve_name(struct kap_client *c, const char *name, json_t *index, j
         json_array_append_new(found, make_alert_name(kap_json_get_str(only, "topic"), kap_json_get_str(only, "id")));
     else if (!alerts && slash) /* The server may still know an alert that is not listed, from its history. */
         json_array_append_new(found, make_alert_name(kap_strn(name, (size_t)(slash - name)), kap_str(slash + 1)));
-    else if (!alerts && kap_alerts_probe_incident(c, name, &err) == KAP_OK)
-        json_array_append_new(incidents, json_string(name));
     else
         return report_unresolved(index, name);
     return 0;

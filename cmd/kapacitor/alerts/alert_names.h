@@ -6,9 +6,9 @@
 
 #define KAP_OPEN_STATES "unacknowledged,acknowledged,silenced"
 
-/* Selects alerts by a filter, a list of states and the ID of an incident. Each may be NULL. */
+/* Selects alerts by a filter, a list of states, the ID of an incident, and an ID or name. Each may be NULL. */
 struct kap_alert_search {
-    const char *filter, *states, *incident;
+    const char *filter, *states, *incident, *name;
 };
 
 /* Fetches all pages of the selected alerts into one array, which the caller owns. `*ret_total` is the server's count,

@@ -16,7 +16,9 @@ static void list_events(void *ctx, struct kap_request *rq)
                                  .level = kap_request_query(rq, "level"),
                                  .task = kap_request_query(rq, "task"),
                                  .topic = kap_request_query(rq, "topic"),
-                                 .fold = kap_request_query(rq, "fold") };
+                                 .fold = kap_request_query(rq, "fold"),
+                                 .name = kap_request_query(rq, "name"),
+                                 .incident = kap_request_query(rq, "incident") };
     struct kap_alert_list list;
     struct kap_error err;
     if (!kap_query_page(rq, INT32_MAX, KAP_ALERT_PAGE_ROWS, &q.offset, &q.limit))
@@ -93,7 +95,8 @@ static void show_event(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_alert_events[] = {
-    { "GET", "/alerts/events", list_events, KAP_FOR_API, 0, "filter state level task topic fold offset limit" },
+    { "GET", "/alerts/events", list_events, KAP_FOR_API, 0,
+      "filter state level task topic fold name incident offset limit" },
     { "GET", "/alerts/events/", show_event, KAP_FOR_API, 0 },
     { 0 },
 };

@@ -114,6 +114,8 @@ static void sort_page(const struct kap_alert_query *q, struct alert_row *rows, s
 static enum kap_status make_rows(const struct kap_alert_query *q, struct alert_selection *s, struct alert_row **ret,
                                  size_t *n, struct kap_error *err)
 {
+    if (q->incident.n)
+        KAP_TRY(alert_keep_incident(s, q->incident, err));
     if (kap_str_is(q->fold, "true")) {
         *ret = alert_fold_items(s->items, s->n, s->arena, n);
     } else if (kap_str_is(q->fold, "incident")) {

@@ -24,6 +24,10 @@ struct kap_alert_query {
     /* How to group: "true" folds related alerts, and "incident" makes one row for each incident. The key of a folded
      * row or the ID of an incident lists the alerts in it, by default in all states. */
     struct kap_str fold;
+    /* Keeps only the alerts for which this text may stand in a command: as their ID, TOPIC/ID or name. */
+    struct kap_str name;
+    /* Keeps only the alerts of the incident with this ID, however they are grouped. */
+    struct kap_str incident;
     /* The number of rows to skip, and the most to return. A `limit` of 0 means 50. */
     size_t offset, limit;
 };

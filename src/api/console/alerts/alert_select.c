@@ -3,6 +3,7 @@
 #include "api/console/alerts/alert_select.h"
 
 #include "alerts/silences/matcher.h"
+#include "alerts/state/events/identity.h"
 #include "alerts/state/listing/listed_event.h"
 #include "alerts/state/topics/topics.h"
 #include "base/containers/map.h"
@@ -114,13 +115,30 @@ static bool matches_topic(struct kap_str pattern, const struct kap_listed_alert 
     return pattern.n == 0;
 }
 
+/* Returns whether the text is the alert's ID, its TOPIC/ID or its name. The client tells alerts of one name apart by
+ * appending values in parentheses, so such a text selects them all. */
+static bool is_called(struct kap_str text, const struct kap_listed_alert *a)
+{
+    const struct kap_str topic = a->ntopics ? kap_sym_str(a->topics[0]) : KAP_STR("");
+    if (kap_str_eq(text, a->id) || (text.n == topic.n + 1 + a->id.n && kap_str_has_prefix(text, topic) &&
+                                    text.p[topic.n] == '/' && kap_str_has_suffix(text, a->id)))
+        return true;
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    const struct kap_event ev = kap_listed_alert_as_event(a);
+    kap_identity_write_name(&ev, &name);
+    if (kap_str_eq(text, kap_buf_str(&name)))
+        return true;
+    kap_buf_adds(&name, " (");
+    return kap_str_has_prefix(text, kap_buf_str(&name));
+}
+
 /* Counts the alert if it matches the query's filter and patterns, and selects it if its state and level are wanted
  * too. */
 static void select_if_matching(void *ctx, const struct kap_listed_alert *a)
 {
     struct alert_selection *s = ctx;
     if ((s->task.n && !kap_wildcard_matches(s->task, a->task)) || !matches_topic(s->topic, a) ||
-        !kap_alert_filter_matches(s->filter, a) || !is_shown(s, a))
+        !kap_alert_filter_matches(s->filter, a) || (s->name.n && !is_called(s->name, a)) || !is_shown(s, a))
         return;
     const struct alert_item it = alert_make_item(s, a);
     s->counts[it.state][it.level]++;
@@ -183,6 +201,7 @@ static enum kap_status read_query(const struct kap_alert_query *q, struct alert_
     const bool is_single_row = alert_is_row_key(q->fold);
     s->task = q->task;
     s->topic = q->topic;
+    s->name = q->name;
     if (!read_list(q->state, read_state,
                    is_single_row ? ALL_BITS : 1U << KAP_ALERT_UNACKNOWLEDGED | 1U << KAP_ALERT_ACKNOWLEDGED,
                    &s->states))

@@ -30,6 +30,8 @@ struct alert_selection {
     struct kap_alert_filter *filter;
     /* The query's wildcard patterns. An empty one matches everything. */
     struct kap_str task, topic;
+    /* The query's name of an alert, or an empty text. */
+    struct kap_str name;
     /* Bit sets of the states and levels to select. */
     unsigned states, levels;
     /* The selection holds the lock of the incidents, which the functions of alert_incident.h take. */

@@ -136,6 +136,17 @@ static enum kap_status create_silence(const struct link_request *v, struct kap_s
     return st;
 }
 
+/* Limits a choice of all open alerts to those that `by` has acknowledged, if there are any. A user without any releases
+ * those of others, which the page has named. */
+static void keep_own_alerts(const struct linked_alerts *all, struct kap_str by, struct kap_alert_choice *which)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < all->nopen; i++)
+        if (kap_str_eq(all->v[i].ack_by, by))
+            which->rows[n++] = all->v[i].row;
+    which->n = n ? n : which->n;
+}
+
 /* Performs the action in the name of `by`. */
 static enum kap_status apply_action(const struct link_request *v, enum link_action what, struct kap_str by,
                                     struct kap_error *err)
@@ -146,8 +157,10 @@ static enum kap_status apply_action(const struct link_request *v, enum link_acti
                                      : "by a link";
     /* What others have acknowledged stays theirs, unless nothing else is left and so the user takes it over. */
     const bool with_acknowledged = what != ACTION_ACKNOWLEDGE || a->nacknowledged == a->nopen;
-    const struct kap_alert_choice which = linked_alerts_choose(a, KAP_LEVEL_CRITICAL, with_acknowledged,
-                                                               kap_request_arena(v->rq));
+    struct kap_alert_choice which = linked_alerts_choose(a, KAP_LEVEL_CRITICAL, with_acknowledged,
+                                                         kap_request_arena(v->rq));
+    if (what == ACTION_UNACKNOWLEDGE)
+        keep_own_alerts(a, by, &which);
     switch (what) {
     case ACTION_ACKNOWLEDGE: return kap_alert_acknowledge(v->api, which, by, kap_str(note), err);
     case ACTION_UNACKNOWLEDGE: return kap_alert_unacknowledge(v->api, which, err);

@@ -3,6 +3,7 @@
 #include "api/console/links/linked_alerts.h"
 
 #include "alerts/notify/content/report.h"
+#include "alerts/state/events/labels.h"
 #include "alerts/state/listing/listed_event.h"
 #include "alerts/state/table/receivers.h"
 #include "alerts/state/topics/topics.h"
@@ -31,27 +32,30 @@ static void add_alert(struct linked_alerts *all, const struct alert_selection *s
     for (size_t i = 0; i < a->ntopics; i++)
         topics.v[i] = kap_sym_str(a->topics[i]);
     const struct kap_event ev = kap_listed_alert_as_event(a);
+    /* The message of an open-ended alert is its name already. */
+    const struct kap_str description = a->origin ? kap_labels_find_annotation(&ev, "description") : KAP_STR("");
     KAP_AUTO_BUF struct kap_buf handover = { 0 };
     if (it.state != KAP_ALERT_ACKNOWLEDGED)
         kap_alert_find_handover(s->api, a, s->now_ns, describe_handover, &handover);
     all->v = KAP_ARENA_GROW(s->arena, all->v, all->n);
-    all->v[all->n++] = (struct linked_alert){ .row = { topic, kap_arena_str(s->arena, a->id) },
-                                              .topics = topics,
-                                              .name = alert_make_name(a, s->arena),
-                                              .runbook = kap_report_find_runbook(&ev, s->arena),
-                                              .message = kap_arena_str(s->arena, a->message),
-                                              .summary = texts.summary,
-                                              .condition = texts.condition,
-                                              .level = it.state == KAP_ALERT_ENDED ? KAP_LEVEL_OK : a->level,
-                                              .state = it.state,
-                                              .since_ns = a->ended_ns ? a->ended_ns : a->level_ns,
-                                              .ack_by = kap_arena_str(s->arena, it.ack_by),
-                                              .handover = kap_arena_str(s->arena, kap_buf_str(&handover)),
-                                              .changed_ns = a->changed_ns,
-                                              .repeated_ns = kap_alert_get_repetition_time(a),
-                                              .no_data_ns = a->no_data_ns,
-                                              .can_be_ended = !a->ended_ns &&
-                                                              (kap_alert_is_raised(a) || a->no_data_ns) };
+    all->v[all->n++] = (struct linked_alert){
+        .row = { topic, kap_arena_str(s->arena, a->id) },
+        .topics = topics,
+        .name = alert_make_name(a, s->arena),
+        .runbook = kap_report_find_runbook(&ev, s->arena),
+        .message = kap_arena_str(s->arena, description.n ? description : a->message),
+        .summary = texts.summary,
+        .condition = texts.condition,
+        .level = it.state == KAP_ALERT_ENDED ? KAP_LEVEL_OK : a->level,
+        .state = it.state,
+        .since_ns = a->ended_ns ? a->ended_ns : a->level_ns,
+        .ack_by = kap_arena_str(s->arena, it.ack_by),
+        .handover = kap_arena_str(s->arena, kap_buf_str(&handover)),
+        .changed_ns = a->changed_ns,
+        .repeated_ns = kap_alert_get_repetition_time(a),
+        .no_data_ns = a->no_data_ns,
+        .can_be_ended = !a->ended_ns && (kap_alert_is_raised(a) || a->no_data_ns)
+    };
 }
 
 /* Adds the alerts of the rows, except `known` and those that still wait in the queue of the receiver. */

@@ -32,7 +32,8 @@ static enum match match_named_alert(const struct kap_silence *s, const struct ka
 {
     for (size_t i = 0; i < s->nalerts; i++)
         if (kap_str_eq(s->alerts[i].event, a->id) && kap_str_eq(s->alerts[i].topic, kap_sym_str(topic)))
-            return a->level <= s->alerts[i].level ? MATCH_FULL : MATCH_EXCEPT_LEVEL;
+            return a->level <= s->alerts[i].level && (s->levels == 0 || s->levels >> a->level & 1) ? MATCH_FULL
+                                                                                                   : MATCH_EXCEPT_LEVEL;
     return MATCH_NONE;
 }
 

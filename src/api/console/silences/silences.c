@@ -78,8 +78,21 @@ static void list_silences(void *ctx, struct kap_request *rq)
 
 /* --- Creating and deleting --- */
 
-/* Rejects a silence that has a start, and whose intended end is in the past. A duration counts from now if the start
- * has passed, so a mistyped date would otherwise silence the present. */
+/* Returns whether one of the silence's windows falls into its period. They repeat each week, and change at full
+ * minutes. */
+static bool has_window_in_period(const struct kap_silence *s, int64_t now_ns)
+{
+    const int64_t from_ns = s->starts_ns > 0 ? s->starts_ns : now_ns;
+    if (s->expires_ns - from_ns > 8 * 24 * KAP_HOUR)
+        return true;
+    for (int64_t at_ns = from_ns; at_ns < s->expires_ns; at_ns += KAP_MINUTE - at_ns % KAP_MINUTE)
+        if (kap_silence_is_active_at(s, at_ns))
+            return true;
+    return false;
+}
+
+/* Rejects a silence that would never mute anything, or whose intended end is in the past. A duration counts from now if
+ * the start has passed, so a mistyped date would otherwise silence the present. */
 static enum kap_status check_range(const struct kap_silence *s, const json_t *json, int64_t now_ns,
                                    struct kap_error *err)
 {
@@ -88,10 +101,14 @@ static enum kap_status check_range(const struct kap_silence *s, const json_t *js
     if (s->starts_ns && kap_duration_parse_influx(kap_json_get_str(json, "duration"), &duration_ns, NULL) == KAP_OK &&
         __builtin_add_overflow(s->starts_ns, duration_ns, &end_ns))
         return KAP_OK;
-    if (!s->starts_ns || end_ns > now_ns)
-        return KAP_OK;
     kap_time_rfc3339nano(&end, end_ns);
-    return kap_fail(err, KAP_EINVAL, "silence: its end, %s, is in the past", end.p);
+    if (end_ns <= now_ns)
+        return kap_fail(err, KAP_EINVAL, "silence: its end, %s, is in the past", end.p);
+    if (end_ns <= s->starts_ns)
+        return kap_fail(err, KAP_EINVAL, "silence: its end, %s, is not after its start", end.p);
+    if (s->nwindows && !has_window_in_period(s, now_ns))
+        return kap_fail(err, KAP_EINVAL, "silence: none of its days and hours comes before its end, %s", end.p);
+    return KAP_OK;
 }
 
 /* Parses and checks a new silence. If it is to last until its alerts are OK and does not list them, the open alerts
