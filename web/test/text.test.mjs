@@ -1,24 +1,18 @@
-/* Tests the parsing of silence terms, and the formatting of times, headlines and nodes. Run it with: node --test web/test */
+/* Tests the writing of terms, and the formatting of times, headlines and nodes. Run it with: node --test web/test */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { importSources } from './sources.mjs'
 
 const {
-  appendTermsToQuery,
   formatFilterTerm,
   formatTime,
-  termsToConditions,
   describeSilence,
   compareMembers,
   parseDuration,
-  escapeGlob,
   describeNodeArguments,
   now,
-  parseTerm,
-  formatTerm,
   formatDuration,
-  readTermsFromQuery,
-  buildTermsForRows,
+  readFilterFromUrl,
   formatLatency,
   formatAlertsHeadline
 } = await importSources(
@@ -30,43 +24,20 @@ const {
   'cluster/compare_members'
 )
 
-const silence = (...texts) => termsToConditions(texts.map(parseTerm))
-
-test('the address of the form keeps terms as they are', () => {
-  const rows = [{ tags: { host: '~a "b"', topic: 'orders', level: 'x' }, id: 'a', level: 'WARNING' }]
-  const terms = [...buildTermsForRows(rows), ...['host!=b', 'event=~a|b', 'event!~c', 'a='].map(parseTerm)]
-  const query = new URLSearchParams({ level: 'warning' })
-  appendTermsToQuery(query, terms)
-  assert.deepEqual(readTermsFromQuery(new URLSearchParams(query.toString())), terms)
-  assert.deepEqual(termsToConditions(terms).tags, { host: '\\~a "b"', topic: 'orders', level: 'x' })
+test('the terms in the address of the form become a filter', () => {
+  const query = new URLSearchParams('host=db-*&dc!=~ams|fra&level=warning&why=x&a=two words&filter=team%3Ddb')
+  assert.equal(readFilterFromUrl(query, ''), 'host=db-* dc!~ams|fra a="two words" team=db')
 })
 
-test('a term is read as it is shown', () => {
-  for (const text of ['host=db-*', 'host!=db-1', 'host=~db-[12]', 'host!~a|b', 'event=db-07:/var', 'a="two words"'])
-    assert.equal(formatTerm(parseTerm(text)), text.replaceAll('"', ''))
-  assert.equal(parseTerm('db-07'), undefined)
-  assert.equal(parseTerm('=x'), undefined)
+test('the matchers in a link for Alertmanager keep their meaning', () => {
+  const hash = `#/silences/new?filter=${encodeURIComponent('{alertname="Down", level!=x, path="a*", job=~"db.*"}')}`
+  assert.equal(readFilterFromUrl(new URLSearchParams(), hash), 'alertname=Down tag.level!=x path=~"a\\\\*" job=~db.*')
 })
 
 test('a word of a filter has quotes where it needs them', () => {
   assert.equal(formatFilterTerm('host', 'db-07:/var'), 'host=db-07:/var')
   assert.equal(formatFilterTerm('host', 'a "b"\\'), 'host="a \\"b\\"\\\\"')
-})
-
-test('patterns go where they are understood, all else becomes a condition on labels', () => {
-  assert.deepEqual(silence('topic=disk', 'event=db-*', 'host=db-?'), { topic: 'disk', event: 'db-*', tags: { host: 'db-?' } })
-  assert.deepEqual(silence('host!=db-1').matchers, [{ name: 'host', value: 'db-1', isRegex: false, isEqual: false }])
-  assert.deepEqual(silence('task=disk*').matchers, [{ name: 'alertname', value: 'disk.*', isRegex: true, isEqual: true }])
-  assert.deepEqual(silence('event!~a|b').matchers, [{ name: 'kapacitor_id', value: 'a|b', isRegex: true, isEqual: false }])
-  assert.deepEqual(silence('event=').matchers, [{ name: 'kapacitor_id', value: '', isRegex: false, isEqual: true }])
-  assert.deepEqual(silence('tag.topic=orders', 'topic=kafka', 'tag.id!=7'), {
-    topic: 'kafka',
-    tags: { topic: 'orders' },
-    matchers: [{ name: 'tag.id', value: '7', isRegex: false, isEqual: false }]
-  })
-  const twice = silence('host=a*', 'host=*b')
-  assert.deepEqual(twice.tags, { host: 'a*' })
-  assert.deepEqual(twice.matchers, [{ name: 'host', value: '.*b', isRegex: true, isEqual: true }])
+  assert.equal(formatFilterTerm('topic', 'a,b=c'), 'tag.topic="a,b=c"')
 })
 
 test('a text from data means itself, whatever is in it', () => {
@@ -78,8 +49,10 @@ test('a text from data means itself, whatever is in it', () => {
   }
   for (let i = 0; i < 2000; i++) {
     const text = Array.from({ length: 1 + random(8) }, () => signs[random(signs.length)]).join('')
-    const [m] = termsToConditions([{ name: 'host', op: '!=', value: escapeGlob(text) }]).matchers
-    const fits = (other) => (m.isRegex ? new RegExp(`^(?:${m.value})$`).test(other) : m.value === other)
+    const [, isRegex, written] = /^host=(~?)(.*)$/.exec(formatFilterTerm('host', text))
+    const value = written.startsWith('"') ? JSON.parse(written) : written
+    assert.ok(isRegex || !/[*?]/.test(value), text)
+    const fits = (other) => (isRegex ? new RegExp(`^(?:${value})$`).test(other) : value === other)
     assert.ok(fits(text), text)
     assert.ok(!fits(`${text}x`) && !fits(`x${text}`), text)
   }

@@ -277,6 +277,7 @@ class InPromql(Forms):
         self.save('console.DiskFull runs.')
         self.wait_for_pages(('/ on one', 'CRITICAL'))
         self.assertRegex(self.pages[0]['message'], r'^/ on one is \d+ % full$')
+        self.browser.sees('Now: 1 of 1 series would alert')  # The page of the saved rule has its values too.
         exported = self.export_rules('console.yml')
         for text in "alert: 'DiskFull'", "oncall: 'ops'", "severity: 'critical'", 'https://wiki.example/disk':
             self.assertIn(text, exported)

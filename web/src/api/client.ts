@@ -43,6 +43,9 @@ const isRefusedByProxy = (response: Response): boolean =>
 /* The routes that take a POST although they change nothing that a user would have to check. */
 const QUERY_PATHS = /^\/(login|promql|backtests|scripts|definitions\/(check|plan)|oncall\/preview)|[?&]preview=true/
 
+/* A test message waits up to 30 s for its receiver, and the server then says what has failed. */
+const TEST_PATHS = /^\/(alerts\/test|oncall\/test|service-tests)\//
+
 const hashText = (text: string): string => String([...text].reduce((hash, c) => (Math.imul(hash, 31) + c.charCodeAt(0)) | 0, 0))
 
 /* Sends a request. One that changes something gets an Idempotency-Key, which its repetition keeps while the outcome is unknown. */
@@ -63,7 +66,7 @@ async function send<T>(method: string, path: string, body: unknown, key?: string
       // Behind a sign-on proxy, the server accepts no other type for POST.
       headers: { 'Content-Type': 'application/json', ...(key ? { 'Idempotency-Key': key } : {}) },
       body: body === undefined ? null : JSON.stringify(body),
-      signal: AbortSignal.timeout(20_000)
+      signal: AbortSignal.timeout(TEST_PATHS.test(path) ? 40_000 : 20_000)
     })
     text = await response.text()
   } catch {

@@ -8,6 +8,7 @@ import { formatAlertName } from '../alerts/history_texts'
 import { mayRespond } from '../api/session'
 import type { AlertHistory, AlertList, AlertRow, Level, OnCallOverview, Task, WatchingTasks } from '../api/types'
 import { useResponse } from '../api/use_response'
+import { ErrorBanner } from '../components/banners'
 import { Dialog } from '../components/dialog'
 import { LevelIcon } from '../components/level_icon'
 import { describeConditions, describeDestination, getReceiverName, getTaskOfTopic, useReceivers } from '../handlers/receivers'
@@ -23,7 +24,7 @@ import {
   pluralize
 } from '../lib/format'
 import { buildPath, navigate } from '../lib/router'
-import { escapeGlob, escapeTagName } from '../silences/terms'
+import { formatFilterTerm, formatTerm } from '../silences/terms'
 
 const MAX_PER_GROUP = 8
 
@@ -49,20 +50,22 @@ const SCREENS: SearchResult[] = [
 
 const buildUrl = (base: string, query: Record<string, string>): string => `${base}?${new URLSearchParams(query)}`
 
+const useOpenAlerts = (filter: string) =>
+  useResponse<AlertList>(filter && buildUrl('/alerts/events', { filter, limit: '6', state: 'free,taken,silenced' }))
+
 export function SearchDialog({ onClose }: { onClose: () => void }) {
   const [text, setText] = useState('')
   const [term, setTerm] = useState('')
   const [cursor, setCursor] = useState(0)
+  const [pressedEnter, setPressedEnter] = useState(false)
   useEffect(() => {
     const timer = setTimeout(() => setTerm(text.trim()), 150)
     return () => clearTimeout(timer)
   }, [text])
   const hasTerm = term !== ''
-  const alerts = useResponse<AlertList>(
-    hasTerm ? buildUrl('/alerts/events', { filter: term, limit: '6', state: 'free,taken,silenced' }) : ''
-  ).value
+  const { value: alerts, error } = useOpenAlerts(term)
   const tasks = useResponse<{ tasks: Task[] }>(
-    hasTerm ? buildUrl('/tasks', { pattern: `*${escapeGlob(term)}*`, fields: 'status', limit: '6' }) : ''
+    hasTerm ? buildUrl('/tasks', { pattern: `*${term.replace(/[*?[\\]/g, '\\$&')}*`, fields: 'status', limit: '6' }) : ''
   ).value
   const history = useResponse<AlertHistory>(
     hasTerm
@@ -77,6 +80,9 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
 
   const firstAlert = alerts?.events[0]
   const matchingTag = Object.entries(alerts?.events[0]?.tags ?? {}).find(([, v]) => v.toLowerCase().includes(term.toLowerCase()))
+  // A silence cannot search for a word, so it gets the tag or else the ID that has the word, with a count of its own.
+  const silenceFilter = /=|!~/.test(term) ? term : matchingTag ? formatFilterTerm(...matchingTag) : formatTerm('event', '=', `*${term}*`)
+  const silenceCount = useOpenAlerts(alerts?.total && mayRespond() ? silenceFilter : '').value?.total
   const foundTaskIds = tasks?.tasks.map((task) => task.id)
   const watchingResponse = useResponse<WatchingTasks>(hasTerm ? buildUrl('/watching', { filter: term, limit: '20' }) : '').value
   const watchingTasks = (watchingResponse?.tasks ?? []).filter((task) => !foundTaskIds?.includes(task.id))
@@ -95,15 +101,13 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
     [
       'Actions',
       [
-        ...(hasTerm && alerts?.total && mayRespond()
+        ...(silenceCount
           ? [
-              matchingTag
-                ? {
-                    url: buildUrl('/silences/new', { [escapeTagName(matchingTag[0])]: escapeGlob(matchingTag[1]) }),
-                    name: `Silence ${matchingTag[0]}=${matchingTag[1]}…`,
-                    text: openAlertsText
-                  }
-                : { url: buildUrl('/silences/new', { event: `*${escapeGlob(term)}*` }), name: `Silence ${term}…`, text: openAlertsText }
+              {
+                url: buildUrl('/silences/new', { filter: silenceFilter }),
+                name: `Silence ${silenceFilter}…`,
+                text: pluralize(silenceCount, 'open alert')
+              }
             ]
           : []),
         ...(firstAlert && getTaskId(firstAlert)
@@ -180,6 +184,13 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
     onClose()
     navigate(result.url)
   }
+  // Enter waits for the results of what has been typed, as those on the screen may still belong to the text before.
+  const isCurrent = term === text.trim() && (!hasTerm || !!error || (!!alerts && !!tasks))
+  useEffect(() => {
+    if (!pressedEnter || !isCurrent) return
+    setPressedEnter(false)
+    open(results[selectedIndex])
+  })
   let lastIndex = -1
   return (
     <Dialog label="Find" onClose={onClose} wide>
@@ -196,11 +207,12 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
           onInput={(event) => {
             setText(event.currentTarget.value)
             setCursor(0)
+            setPressedEnter(false)
           }}
           onKeyDown={(event) => {
             const offset = { ArrowDown: 1, ArrowUp: -1 }[event.key]
             if (offset) setCursor(Math.max(0, Math.min(results.length - 1, selectedIndex + offset)))
-            else if (event.key === 'Enter') open(results[selectedIndex])
+            else if (event.key === 'Enter') setPressedEnter(true)
             else return
             event.preventDefault()
           }}
@@ -210,6 +222,7 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
           <kbd>Esc</kbd>
         </button>
       </div>
+      <ErrorBanner error={error} />
       {foundNothing && (
         <p class="padded" role="status">
           No results for <b>{term}</b>: no alert of the last 30 days, no task, and no data with that name.

@@ -29,7 +29,7 @@ export function Toast() {
               class="link-button"
               onClick={() => {
                 toast.set(undefined)
-                message.undo?.().catch((e) => showMessage(e.message))
+                message.undo?.().catch((e) => showMessage(`Not undone: ${e.message}`))
               }}
             >
               Undo

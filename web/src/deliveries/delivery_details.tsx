@@ -99,7 +99,7 @@ export function DeliveryDetails({ delivery }: { delivery: Delivery }) {
           )
         )}
       </div>
-      {delivery.error && delivery.answer && (
+      {delivery.error && (delivery.answer || !delivery.ended) && (
         <div class="section">
           <h2>What went wrong</h2>
           <p>{delivery.error}</p>

@@ -60,7 +60,9 @@ export const getHandlerSettingsUrl = ({ topic, handler }: { topic: string; handl
 
 /* Links to the settings of a handler. A merged row has a link for each topic. */
 function HandlerName({ row }: { row: HandlerRow }) {
-  const topics = mayChange() ? row.topics.filter((topic) => topic && !getTaskOfTopic(topic)) : []
+  // A schedule that is paged by its name has a handler that nobody has defined.
+  const isBuiltIn = (topic: string) => row.handler === 'oncall' && topic.startsWith('schedule:')
+  const topics = mayChange() ? row.topics.filter((topic) => topic && !getTaskOfTopic(topic) && !isBuiltIn(topic)) : []
   const renderLink = (topic: string, text: string) => (
     <button
       key={topic}

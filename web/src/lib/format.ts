@@ -44,13 +44,14 @@ const dayFormat = lazy(() => new Intl.DateTimeFormat('en-GB', { day: 'numeric', 
 const zoneFormat = lazy(() => new Intl.DateTimeFormat('en-GB', { ...HOURS_AND_MINUTES, timeZoneName: 'short' }))
 
 /* Returns "02:43" for today, "Mon 16:20" within six days, and otherwise "8 Jan". */
-export function formatTime(time: string | number | undefined, { withSeconds = false } = {}): string {
+export function formatTime(time: string | number | undefined, { withSeconds = false, withTimeOfDay = false } = {}): string {
   if (!time) return ''
   const date = new Date(time)
   const distance = Math.abs(now() - +date)
   const text = (withSeconds ? secondFormat : minuteFormat)().format(date)
   if (distance < DAY && date.getDate() === new Date(now()).getDate()) return text
-  return distance < 6 * DAY ? `${weekdayFormat().format(date)} ${minuteFormat().format(date)}` : dayFormat().format(date)
+  if (distance < 6 * DAY) return `${weekdayFormat().format(date)} ${minuteFormat().format(date)}`
+  return dayFormat().format(date) + (withTimeOfDay ? ` ${text}` : '')
 }
 
 export const formatCurrentTime = (): string => zoneFormat().format(now())

@@ -4,6 +4,8 @@ import { EditRuleScreen } from './edit_rule_screen'
 import { NewRuleScreen } from './new_rule_screen'
 import { VersionsScreen } from './versions/versions_screen'
 
+export { SavedRuleValues } from './promql/present_values'
+
 export function RuleRoutes({ id, screen }: { id: string; screen: string }) {
   if (screen === 'new') return <NewRuleScreen />
   return screen === 'versions' ? <VersionsScreen key={id} id={id} /> : <EditRuleScreen key={id} id={id} />

@@ -2,7 +2,7 @@
 
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { askForAuthor } from '../account/author'
-import { ApiError, request } from '../api/client'
+import { ApiError, deleteResource, request } from '../api/client'
 import { currentUser } from '../api/session'
 import { useAction } from '../api/use_action'
 import { ErrorBanner } from '../components/banners'
@@ -15,7 +15,7 @@ import { buildPath, navigate, route } from '../lib/router'
 import { NoHandlerWarning } from './notify_section'
 import { createHandler, type PagingHandler, proposeHandler } from './paging'
 import type { Rule, Version } from './values/rule_values'
-import { mergeRules, RuleDiff } from './versions/diff'
+import { isSameRule, mergeRules, RuleDiff } from './versions/diff'
 
 export const getVersionAuthor = (version: Version): string => version.user || version.program || 'Somebody'
 
@@ -30,6 +30,16 @@ async function warnIfOverwritten(id: string, author: string, note: string): Prom
   const latest = await loadLatestVersion(id)
   if (latest.user === author && latest.note === note.trim()) return
   showMessage(`${getVersionAuthor(latest)} saved ${id} at the same moment, and that version is in use. Yours is in the list of versions.`)
+}
+
+/* Like InfluxData's Kapacitor, the server keeps a new task that cannot start. The user is told "Not saved", so it is deleted again. */
+async function createRule(id: string, definition: object): Promise<void> {
+  try {
+    await request('POST', '/tasks', { id, ...definition, status: 'enabled' })
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 500) await deleteResource(buildPath('tasks', id))
+    throw error
+  }
 }
 
 export function ReasonField({ note, onChange }: { note: string; onChange: (note: string) => void }) {
@@ -109,21 +119,24 @@ export function ReviewPane({
       const template = base['template-id']
       const definition = template ? { 'template-id': template } : { script }
       if (newHandler) await createHandler(newHandler) // It comes first, because the rule may alert at once.
-      await request('POST', '/tasks', { id: name.trim(), ...definition, ...extraProperties, vars, note, status: 'enabled', ...author })
+      await createRule(name.trim(), { ...definition, ...extraProperties, vars, note, ...author })
       showMessage(`${name} runs.`)
       return navigate(route.value.query.get('from') === 'setup' ? '/setup' : buildPath('rules', name.trim()))
     }
     const definition = base['template-id'] ? { vars } : { script, vars }
     if (!(await confirmPageEffects({ tasks: { [id]: definition }, ...proposeHandler(newHandler) }))) return
+    // The rules are compared, because the numbers of versions begin anew if somebody deletes the rule and makes it again.
+    const present = await loadLatestVersion(id)
+    if (!isSameRule(present, base)) return setConflictingVersion(present)
     if (newHandler) await createHandler(newHandler)
     try {
-      await request('PATCH', buildPath('tasks', id), { ...definition, ...author, note, 'if-version': base.version, reload: true })
+      await request('PATCH', buildPath('tasks', id), { ...definition, ...author, note, 'if-version': present.version, reload: true })
     } catch (error) {
       if (!(error instanceof ApiError) || error.status !== 409) throw error
       return setConflictingVersion(await loadLatestVersion(id))
     }
-    const undo = { 'restore-version': base.version, reload: true, note: 'undone', ...author }
-    showMessage(`${id} is saved.`, () => request('PATCH', buildPath('tasks', id), undo))
+    const undo = { 'restore-version': present.version, 'if-version': present.version + 1, reload: true, note: 'undone', ...author }
+    showMessage(`${id} is saved.`, isSameRule(rule, base) ? undefined : () => request('PATCH', buildPath('tasks', id), undo))
     setTimeout(() => warnIfOverwritten(id, author.by ?? currentUser.value?.name ?? '', note).catch(() => {}), 1500)
     navigate(buildPath('rules', id))
   }

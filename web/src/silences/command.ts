@@ -5,14 +5,11 @@ import type { Silence } from '../api/types'
 const quoteForShell = (text: string): string => (/^[\w./:=-]+$/.test(text) ? text : `'${text.replace(/'/g, "'\\''")}'`)
 
 /* Returns '' if the command line cannot express the silence. */
-export function formatSilenceCommand(silence: Partial<Silence> & { duration?: string }): string {
-  if (silence.matchers || silence.windows || !silence.duration) return ''
+export function formatSilenceCommand(silence: Partial<Silence> & { filter?: string; duration?: string }): string {
+  if (!silence.filter || !silence.duration) return ''
   const flags = [
-    silence.topic && `-topic ${quoteForShell(silence.topic)}`,
-    silence.event && `-event ${quoteForShell(silence.event)}`,
-    ...Object.entries(silence.tags ?? {}).map(([k, v]) => `-tag ${quoteForShell(`${k}=${v}`)}`),
     ...(silence.levels ?? []).map((level) => `-level ${level}`),
     silence.comment && `-comment ${quoteForShell(silence.comment)}`
   ]
-  return ['kapacitor silence add', ...flags.filter(Boolean), silence.duration].join(' ')
+  return ['kapacitor silence add', ...flags.filter(Boolean), quoteForShell(silence.filter), silence.duration].join(' ')
 }

@@ -24,33 +24,36 @@ import { useShortcuts } from '../lib/shortcuts'
 import { useDebounced } from '../lib/use_debounced'
 import { focusElement, wideScreenQuery } from '../lib/viewport'
 import { formatSilenceCommand } from './command'
-import { describeSilence, parseTerm, readAlertmanagerFilter, readTermsFromQuery, termsToConditions } from './conditions'
+import { describeSilence, readFilterFromUrl } from './conditions'
 import { MissedRules } from './missed_rules'
-import { CustomPeriodFields, DURATION_CHOICES, describePeriod, parseCustomPeriod } from './period'
-import { appendTermsToQuery, buildTermsForAlert, formatTerm, type Term } from './terms'
+import { CustomPeriodFields, DURATION_CHOICES, describeNewSilence, describePeriod, parseCustomPeriod } from './period'
+import { ASCENDING_LEVELS } from './terms'
 import { TermsField } from './terms_field'
 
-const ASCENDING_LEVELS: Level[] = ['INFO', 'WARNING', 'CRITICAL']
+/* These parameters are set if the user came from certain alerts. See getNewSilenceUrl(). */
+const ORIGIN_PARAMETERS = ['from', 'about', 'called', 'wider']
 
 export function NewSilenceScreen() {
   const { query } = route.use()
-  // These four parameters are set if the user came from a single alert. See getNewSilenceUrl().
-  const alertId = query.get('about') ?? ''
-  const alertTopic = query.get('from') ?? ''
-  const alertName = query.get('called') ?? ''
-  const widerTerm = parseTerm(query.get('wider') ?? '')
-  const [terms, setTerms] = useState<Term[]>(() => [...readTermsFromQuery(query), ...readAlertmanagerFilter(location.hash)])
+  const topics = query.getAll('from')
+  const alerts = query.getAll('about').map((event, i) => ({ topic: topics[i] ?? '', event }))
+  const alertNames =
+    alerts.length > 1 ? `these ${pluralize(alerts.length, 'alert')}` : formatAlertName(alerts[0]?.event ?? '', query.get('called') ?? '')
+  const [filter, setFilter] = useState(() => readFilterFromUrl(query, location.hash))
+  const terms = filter.trim()
+  const hasSelection = !!terms || alerts.length > 0
   const [levels, setLevels] = useState<Level[]>(() =>
     ASCENDING_LEVELS.filter((level) => !query.has('level') || query.get('level')?.toUpperCase().split(',').includes(level))
   )
   const [period, setPeriod] = useState(query.get('for') ?? '2 h')
-  const [isExpanded, setExpanded] = useState(!alertId || wideScreenQuery.matches)
+  const [isExpanded, setExpanded] = useState(!alerts.length || wideScreenQuery.matches)
   const [comment, setComment] = useState(query.get('why') ?? '')
   const [runAction, error] = useAction()
   const durationChoice = DURATION_CHOICES.find((option) => option.label === period)
-  const customPeriod = durationChoice ? undefined : parseCustomPeriod(period)
-  const conditions = { ...termsToConditions(terms), ...(levels.length < 3 ? { levels } : {}) }
-  const previewedConditions = useDebounced(terms.length ? conditions : undefined)
+  const timing = durationChoice?.getEnd() ?? parseCustomPeriod(period)
+  const periodProblem = typeof timing === 'string' && timing
+  const conditions = { ...(terms ? { filter: terms } : { alerts }), ...(levels.length < 3 ? { levels } : {}) }
+  const previewedConditions = useDebounced(hasSelection ? conditions : undefined)
   const response = useResponse<SilencePreview>(
     previewedConditions ? '/alerts/silences?preview=true' : '',
     'alerts silences',
@@ -58,29 +61,25 @@ export function NewSilenceScreen() {
     previewedConditions
   )
   const preview = response.value
-  const periodAndReason = { ...(comment ? { comment } : {}), ...(durationChoice ? durationChoice.getEnd() : customPeriod) }
+  const periodAndReason = { ...(comment ? { comment } : {}), ...(typeof timing === 'string' ? {} : timing) }
   const silence = { ...conditions, ...periodAndReason }
   // The preview lags behind the form. Use its missed rules only if it is up to date, so that the wrong hosts are never silenced.
   const missed = JSON.stringify(previewedConditions) === JSON.stringify(conditions) ? preview?.missed : undefined
   const [shouldSilenceHosts, setShouldSilenceHosts] = useState(false)
   const command = formatSilenceCommand(silence)
-  const canSave = terms.length > 0 && levels.length > 0 && !!(durationChoice || customPeriod)
+  const canSave = hasSelection && levels.length > 0 && !periodProblem
   useTitle('New silence')
   // Focus the first empty field, except in the short form on a phone, which the keyboard would cover.
-  useLayoutEffect(() => focusElement(isExpanded ? document.getElementById(terms.length ? 'why' : 'where') : null), [])
+  useLayoutEffect(() => focusElement(isExpanded ? document.getElementById(hasSelection ? 'why' : 'where') : null), [])
 
   // The browser chooses the ID, so that saving again after a lost response creates no second silence, even on another member.
   const [id, setId] = useState(query.get('as') ?? '')
   const saveDraftInUrl = (silenceId = '') => {
-    const draft = new URLSearchParams()
-    appendTermsToQuery(draft, terms)
+    const draft = new URLSearchParams([...query].filter(([name]) => ORIGIN_PARAMETERS.includes(name)))
+    if (terms) draft.set('filter', terms)
     if (levels.length < 3) draft.set('level', levels.join(',').toLowerCase())
     if (period !== '2 h') draft.set('for', period)
     if (comment) draft.set('why', comment)
-    if (alertId) draft.set('about', alertId)
-    if (alertTopic) draft.set('from', alertTopic)
-    if (alertName) draft.set('called', alertName)
-    if (widerTerm) draft.set('wider', formatTerm(widerTerm))
     if (silenceId) draft.set('as', silenceId)
     navigate(`/silences/new?${draft}`, { replace: true })
   }
@@ -101,7 +100,7 @@ export function NewSilenceScreen() {
         shouldSilenceHosts && missed?.silence ? [await create({ ...missed.silence, ...periodAndReason }, `${silenceId}-hosts`)] : []
       saveDraftInUrl()
       navigate('/silences')
-      showMessage(`${describeSilence({ ...created, terms: terms.map(formatTerm) })} is silenced.`, () =>
+      showMessage(`${terms || (alerts.length > 1 ? `Each of ${alertNames}` : alertNames)} is silenced.`, () =>
         Promise.all([created, ...hostSilences].map(({ id }) => deleteResource(`/alerts/silences/${id}`)))
       )
     })
@@ -117,7 +116,7 @@ export function NewSilenceScreen() {
       <section class="pane" aria-label="Matching alerts">
         <div class="screen-header" aria-live="polite">
           <h1>
-            {!terms.length
+            {!hasSelection || response.error
               ? 'Choose the alerts to silence'
               : preview
                 ? `${pluralize(preview.hits, 'open alert')} would be silenced`
@@ -180,11 +179,10 @@ export function NewSilenceScreen() {
           <h2 class="headline">New silence</h2>
         </div>
         <TermsField
-          terms={terms}
-          onChange={setTerms}
-          alertName={formatAlertName(alertId, alertName)}
-          alertTerms={buildTermsForAlert(alertTopic, alertId)}
-          widerTerm={widerTerm}
+          filter={filter}
+          onChange={setFilter}
+          alertNames={alertNames}
+          widerTerm={query.get('wider') ?? ''}
           isExpanded={isExpanded}
           onExpand={() => setExpanded(true)}
         />
@@ -222,11 +220,11 @@ export function NewSilenceScreen() {
               ))}
               <Button label="other…" pressed={!durationChoice} onClick={() => setPeriod('')} />
             </div>
-            {durationChoice ? (
-              <p class="muted">{durationChoice.describe()}</p>
-            ) : (
-              <CustomPeriodFields period={period} onChange={setPeriod} />
-            )}
+            {!durationChoice && <CustomPeriodFields period={period} onChange={setPeriod} />}
+            <p role="status" class={periodProblem ? 'error-text' : ''}>
+              {periodProblem ||
+                (canSave && !response.error && describeNewSilence(terms ? `all alerts with ${terms}` : alertNames, silence))}
+            </p>
           </div>
         </div>
         <div class="form-row">

@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import type { Silence } from '../api/types'
-import { formatTime, HOUR, now } from '../lib/format'
+import { formatLevelLowercase, formatTime, now, parseDuration } from '../lib/format'
 import { getBrowserZone } from '../oncall/time_zone'
 
 /* Returns the next 08:00 in the browser's zone. */
@@ -16,33 +16,39 @@ function getNextMorning(): Date {
 interface DurationChoice {
   label: string
   getEnd: () => Partial<Silence> & { duration?: string }
-  describe: () => string
-}
-
-const describeEndIn = (ms: number) => {
-  const date = new Date(now() + ms)
-  const utc = date.toISOString().slice(11, 16)
-  const local = formatTime(+date)
-  return `Ends at ${local}${local === utc ? '' : ` (${utc} UTC)`}.`
 }
 
 export const DURATION_CHOICES: DurationChoice[] = [
-  { label: '30 min', getEnd: () => ({ duration: '30m' }), describe: () => describeEndIn(HOUR / 2) },
-  { label: '2 h', getEnd: () => ({ duration: '2h' }), describe: () => describeEndIn(2 * HOUR) },
-  {
-    label: 'until 08:00',
-    getEnd: () => ({ expires: getNextMorning().toISOString() }),
-    describe: () => describeEndIn(+getNextMorning() - now())
-  },
-  { label: 'until OK', getEnd: () => ({ until: 'ok' }), describe: () => 'Each of these alerts, until it is OK again.' }
+  { label: '30 min', getEnd: () => ({ duration: '30m' }) },
+  { label: '2 h', getEnd: () => ({ duration: '2h' }) },
+  { label: 'until 08:00', getEnd: () => ({ expires: getNextMorning().toISOString() }) },
+  { label: 'until OK', getEnd: () => ({ until: 'ok' }) }
 ]
 
-/* Parses a period as the URL stores it: days/from/to/begin/end. Returns undefined if it has neither daily hours nor an end. */
-export function parseCustomPeriod(period: string): Partial<Silence> | undefined {
+/* Returns one sentence that says what a new silence will mute, and when. `what` describes its alerts. */
+export function describeNewSilence(what: string, { duration, ...silence }: Partial<Silence> & { duration?: string }): string {
+  const levels = silence.levels ? ` at the level ${silence.levels.map(formatLevelLowercase).join(' or ')}` : ''
+  if (silence.until) return `This mutes ${what}${levels}, if open now, each until it is OK again.`
+  const end = duration ? { expires: new Date(now() + parseDuration(duration)).toISOString() } : {}
+  const start = silence.windows || Date.parse(silence.starts ?? '') > now() ? '' : 'from now '
+  return `This mutes ${what}${levels}, ${start}${describePeriod({ ...silence, ...end })}.`
+}
+
+/* Parses a period as the URL stores it: days/from/to/begin/end. For one that is incomplete or impossible, it returns what to correct. */
+export function parseCustomPeriod(period: string): Partial<Silence> | string {
   const [days, from, to, begin, end] = period.split('/')
-  const bounds = { ...(begin ? { starts: new Date(begin).toISOString() } : {}), ...(end ? { expires: new Date(end).toISOString() } : {}) }
-  if (from && to) return { windows: [{ ...(days ? { days } : {}), from, to }], zone: getBrowserZone(), ...bounds }
-  return end ? bounds : undefined
+  const [startsAt, endsAt] = [begin ? Date.parse(begin) : 0, end ? Date.parse(end) : Infinity]
+  if (Number.isNaN(startsAt + endsAt)) return 'Choose valid dates.'
+  if ((days || from || to) && !(from && to))
+    return 'Recurring hours need both “from” and “to”. For a single period, use “begins” and “ends”.'
+  if (!end && !from) return 'Choose when it ends, or the days and hours in which it recurs.'
+  if (endsAt <= now()) return 'Its end is in the past.'
+  if (endsAt <= startsAt) return 'Its end must be after its beginning.'
+  return {
+    ...(from && to ? { windows: [{ ...(days ? { days } : {}), from, to }], zone: getBrowserZone() } : {}),
+    ...(begin ? { starts: new Date(startsAt).toISOString() } : {}),
+    ...(end ? { expires: new Date(endsAt).toISOString() } : {})
+  }
 }
 
 const PERIOD_FIELDS: [string, string, 'time' | 'datetime-local'][] = [
@@ -79,9 +85,13 @@ const WEEKDAYS = 'mon,tue,wed,thu,fri,sat,sun'
 const formatDays = (days = 'each day'): string =>
   days.length > 7 && WEEKDAYS.includes(days) ? `${days.slice(0, 3)}-${days.slice(-3)}` : days
 
-export function describePeriod(silence: Silence): string {
-  const end = silence.until ? 'until OK' : silence.expires ? `until ${formatTime(silence.expires)}` : 'until it is ended'
+/* A silence needs its time of day even if it is weeks ahead. */
+const formatMoment = (time: string | undefined): string => formatTime(time, { withTimeOfDay: true })
+
+export function describePeriod(silence: Partial<Silence>): string {
+  const end = silence.until ? 'until OK' : silence.expires ? `until ${formatMoment(silence.expires)}` : 'until it is ended'
   const zone = silence.zone && silence.zone !== getBrowserZone() ? ` (${silence.zone})` : ''
-  const from = Date.parse(silence.starts ?? '') > now() ? [`from ${formatTime(silence.starts)}`] : []
-  return [...(silence.windows ?? []).map((w) => `${formatDays(w.days)} ${w.from} to ${w.to}${zone}`), ...from, end].join(', ')
+  const from = Date.parse(silence.starts ?? '') > now() ? [`from ${formatMoment(silence.starts)}`] : []
+  const windows = (silence.windows ?? []).map((w) => `${formatDays(w.days)}${w.from ? ` ${w.from} to ${w.to}` : ''}${zone}`)
+  return [...windows, ...from, end].join(', ')
 }

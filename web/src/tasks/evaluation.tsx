@@ -22,7 +22,7 @@ export const describeEvaluation = (evaluation: Evaluation): string =>
     ? `${evaluation.sentence.replace(/(?<=was |than |least |most )-?\d+\.\d+(?=$| for )|(?<=was )-?\d+\.\d+/g, (n) => formatNumber(Number(n))).replace(/: (CRITICAL|WARNING|INFO) needs/, (_, l: 'INFO') => `. ${LEVEL_SUBJECTS[l]} needs`)}.`
     : `${formatLevel(evaluation.level ?? 'OK')}: its conditions compare no numbers.`
 
-function AlertAndTimeForm({ evaluation }: { evaluation: Evaluation }) {
+export function AlertAndTimeForm({ evaluation }: { evaluation: Evaluation }) {
   const updateQuery = (changes: Record<string, string>) => navigate(withQuery(changes), { replace: true })
   return (
     <form class="prompt" onSubmit={(event) => event.preventDefault()}>

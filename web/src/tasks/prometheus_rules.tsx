@@ -100,7 +100,7 @@ function ExpressionPlot({ task }: { task: string }) {
       {evaluation?.series?.values?.some((v) => v !== null) ? (
         <Plot evaluation={evaluation} />
       ) : (
-        range && <p class="muted">The expression has no values in this range.</p>
+        range && <p class="muted">The expression returned nothing in this range, so the rule did not alert.</p>
       )}
     </>
   )
@@ -141,7 +141,10 @@ function PendingAlerts({ rule }: { rule: PrometheusRule }) {
 }
 
 /* Shows the rules of a task. Only the first gets a plot, because the server runs range queries only for a task's first expression. */
-export function PrometheusRules({ task }: { task: string }) {
+export function PrometheusRules({ task, script }: { task: string; script: string }) {
+  // The parser of PromQL is in the bundle of the editors.
+  const [editors, setEditors] = useState<typeof import('../rules')>()
+  useEffect(() => void import('../rules').then(setEditors, () => {}), [])
   const path = `${PROMETHEUS_API}/rules?${new URLSearchParams({ task })}`
   const { value, error } = useResponse<{ data: { groups: { rules: PrometheusRule[] }[] } }>(path, 'alerts', 5000)
   const rules = value?.data.groups.flatMap((g) => g.rules).filter((r) => r.query)
@@ -160,6 +163,7 @@ export function PrometheusRules({ task }: { task: string }) {
           </h2>
           <pre>{rule.query}</pre>
           {rule.lastError && <p class="error-text">The latest evaluation has failed: {rule.lastError}</p>}
+          {i === 0 && editors && !rule.lastError && <editors.SavedRuleValues script={script} />}
           {i === 0 && <ExpressionPlot key={task + rule.query} task={task} />}
           <PendingAlerts rule={rule} />
         </section>

@@ -18,7 +18,8 @@ import { copyLink } from '../lib/clipboard'
 import { formatNumber, formatTime, LEVELS, pluralize } from '../lib/format'
 import { buildPath, navigate, route, withQuery } from '../lib/router'
 import { useShortcuts } from '../lib/shortcuts'
-import { EvaluationDetails } from './evaluation'
+import { escapeRegex } from '../silences/terms'
+import { AlertAndTimeForm, EvaluationDetails } from './evaluation'
 import { FileNotice } from './file_notice'
 import { LevelChanges } from './level_changes'
 import { Pipeline, ResourceUse, useRates } from './pipeline'
@@ -45,6 +46,12 @@ function useSummary(id: string, series: number): string {
     .join(', ')
 }
 
+/* Returns the first ID that has the text as a whole name, so that web2 does not find web20. With `acceptsPart`, a part will do otherwise. */
+function findEvent(events: string[], text: string, acceptsPart: boolean): string | undefined {
+  const wholeName = new RegExp(`(?<![\\w.-])${escapeRegex(text)}(?![\\w-])`, 'i')
+  return events.find((id) => wholeName.test(id)) ?? events.find((id) => acceptsPart && id.toLowerCase().includes(text.toLowerCase()))
+}
+
 export function TaskScreen({ id }: { id: string }) {
   const { query } = route.use()
   const taskResponse = useResponse<Task>(`${buildPath('tasks', id)}?script-format=raw`, '', 15_000)
@@ -57,7 +64,10 @@ export function TaskScreen({ id }: { id: string }) {
   const [runAction, error] = useAction()
   const task = taskResponse.value
   const explanation = response.value
-  const foundEvent = searchTerm && !event && explanation?.why?.events?.find((id) => id.toLowerCase().includes(searchTerm.toLowerCase()))
+  // A text that is no event ID may be a part of one, such as a host's name. Only the explanation of a known ID lists the others.
+  const wanted = event ? explanation && !explanation.why && event : searchTerm
+  const events = useResponse<Explanation>(wanted ? `${buildPath('explain', id)}?event=` : '').value?.why?.events
+  const foundEvent = wanted && findEvent(events ?? [], wanted, !event)
   useEffect(() => {
     if (foundEvent) navigate(withQuery({ why: foundEvent, about: '' }), { replace: true })
   }, [foundEvent])
@@ -77,7 +87,14 @@ export function TaskScreen({ id }: { id: string }) {
   }
   const remove = async () => {
     const lost = await describeLostPages({ tasks: { [id]: null } })
-    if (!(await promptForText(`Delete ${id}`, `Its script and versions are deleted, and its alerts end. Type its name.${lost}`, id))) return
+    if (
+      !(await promptForText(
+        `Delete ${id}`,
+        `Its script and versions are deleted, and its alerts end after five minutes. Type its name.${lost}`,
+        id
+      ))
+    )
+      return
     await deleteResource(buildPath('tasks', id))
     showMessage(`${id} is deleted.`)
     navigate('/rules')
@@ -98,7 +115,7 @@ export function TaskScreen({ id }: { id: string }) {
       <ErrorBanner error={error ?? taskResponse.error} />
       {task && mayChange() && <FileNotice id={id} />}
       {task && <Hints kind="task" task={id} />}
-      <div class={evaluation ? 'split scrolling-panes details-first' : 'split scrolling-panes'}>
+      <div class={evaluation || isEventUnknown ? 'split scrolling-panes details-first' : 'split scrolling-panes'}>
         <section class="pane" aria-label="Pipeline">
           <div class="padded">
             <h2>Pipeline</h2>
@@ -121,16 +138,17 @@ export function TaskScreen({ id }: { id: string }) {
           ) : (
             isEventUnknown && (
               <div class="padded">
-                <h1>No data for {event || searchTerm}</h1>
+                <AlertAndTimeForm evaluation={{ node: '', event: event || searchTerm || '', events: events ?? [] }} />
+                <h1>No alert ID was found for {event || searchTerm}</h1>
                 <p class="muted">
-                  {failingNode
-                    ? `${failingNode.node} fails: ${failingNode.errors[0]?.error}`
-                    : 'The task has evaluated no data for it since it started.'}
+                  The rule has evaluated no data with this ID since it started. Choose one of its IDs above.
+                  {failingNode &&
+                    ` For some points, which may be of other series, ${failingNode.node} fails: ${failingNode.errors[0]?.error}`}
                 </p>
               </div>
             )
           )}
-          {isEnabled && task.script?.includes('queryProm') && <PrometheusRules task={id} />}
+          {isEnabled && task.script?.includes('queryProm') && <PrometheusRules task={id} script={task.script} />}
           <LevelChanges task={id} field={evaluation?.series?.field} />
           {task && (
             <details class="section" open={!evaluation}>

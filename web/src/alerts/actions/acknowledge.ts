@@ -43,6 +43,7 @@ export async function acknowledgeWithoutAsking(rows: AlertRow[], note?: string):
   const by = await askForUserName()
   if (!by || !rows.length) return
   const acknowledgements: Silence[] = []
+  let replacesOthers = false
   for (const alert of rows) {
     // With 'if-free', the server refuses the request if somebody else has acknowledged the alert since the list was loaded.
     const body = {
@@ -52,7 +53,9 @@ export async function acknowledgeWithoutAsking(rows: AlertRow[], note?: string):
       'if-free': !alert.by
     }
     try {
-      acknowledgements.push(...(await request<{ silences: Silence[] }>('POST', '/alerts/take', body)).silences)
+      const { silences, replaces } = await request<{ silences: Silence[]; replaces?: boolean }>('POST', '/alerts/take', body)
+      acknowledgements.push(...silences)
+      replacesOthers ||= !!replaces
     } catch (error) {
       refetch() // The list then shows who has acknowledged it first.
       throw error
@@ -60,9 +63,9 @@ export async function acknowledgeWithoutAsking(rows: AlertRow[], note?: string):
   }
   const name = rows.length > 1 ? 'the marked alerts' : rows[0] && getAlertName(rows[0])
   if (note) return showMessage('Your note is saved.')
-  showMessage(`You acknowledged ${name}.`, () =>
-    Promise.all(acknowledgements.map((silence) => deleteResource(`/alerts/silences/${silence.id}`)))
-  )
+  const undo = () => Promise.all(acknowledgements.map((silence) => deleteResource(`/alerts/silences/${silence.id}`)))
+  if (replacesOthers) showMessage(`You acknowledged ${name}. This replaces an acknowledgement or a handover, so it cannot be undone.`)
+  else showMessage(`You acknowledged ${name}.`, undo)
   setTimeout(() => warnIfTakenOver(acknowledgements, by).catch(() => {}), 1500)
 }
 

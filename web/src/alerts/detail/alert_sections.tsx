@@ -11,7 +11,7 @@ import { formatAge, formatNumber } from '../../lib/format'
 import { buildPath } from '../../lib/router'
 import { formatFilterTerm } from '../../silences/terms'
 import { getAlertName, getAlertSummary, getTaskId } from '../alert_names'
-import { getAlertUrl } from '../alert_urls'
+import { getAlertUrl, getScopeSearch } from '../alert_urls'
 import { HtmlDetails, PlainDescription } from './description'
 import { EscalationSection } from './escalation_section'
 import { HistorySection } from './history_section'
@@ -35,7 +35,7 @@ function RelatedAlerts({ alert }: { alert: AlertRow }) {
         </span>
       </h2>
       {others.map((other) => (
-        <a key={getAlertUrl(other)} class="block-link related-alert" href={getAlertUrl(other)}>
+        <a key={getAlertUrl(other)} class="block-link related-alert" href={getAlertUrl(other, getScopeSearch())}>
           <LevelIcon level={other.level} /> <b>{getAlertName(other)}</b> {getAlertSummary(other)}{' '}
           <span class="muted">{formatAge(other['level-since'])}</span>
         </a>

@@ -54,8 +54,8 @@ export function EscalationSection({ alert, incidentEscalations }: { alert: Alert
   const [chosenPerson, setChosenPerson] = useState<string>()
   const [runAction, error] = useAction()
   if (!escalations.length && !incidentEscalations) return null
-  const next = escalations.flatMap((escalation) => escalation.next[0]?.people ?? [])
-  const recipient = [chosenPerson, ...next].find((name) => people.some((person) => person.id === name)) ?? people[0]?.id
+  const next = escalations.flatMap((escalation) => escalation.next.flatMap((step) => step.people))
+  const recipient = [chosenPerson, ...next].find((name) => people.some((person) => person.id === name)) ?? ''
   const postAction = (path: string, body: object, outcome: string) =>
     runAction(async () => {
       const author = await askForAuthor()
@@ -75,9 +75,13 @@ export function EscalationSection({ alert, incidentEscalations }: { alert: Alert
             disabled={!escalations.some((escalation) => escalation['can-escalate'])}
             onClick={() => postAction('/alerts/escalate', {}, 'escalated')}
           />
-          {recipient && (
+          {people.length > 0 && (
             <span class="group">
-              <Button label="Hand over to" onClick={() => postAction('/alerts/take', { to: recipient }, `handed over to ${recipient}`)} />
+              <Button
+                label="Hand over to"
+                disabled={!recipient}
+                onClick={() => postAction('/alerts/take', { to: recipient }, `handed over to ${recipient}`)}
+              />
               <select
                 name="to"
                 class="field"
@@ -85,6 +89,7 @@ export function EscalationSection({ alert, incidentEscalations }: { alert: Alert
                 value={recipient}
                 onChange={(event) => setChosenPerson(event.currentTarget.value)}
               >
+                {!recipient && <option value="">Choose…</option>}
                 {people.map((person) => (
                   <option key={person.id}>{person.id}</option>
                 ))}

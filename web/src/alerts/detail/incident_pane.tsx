@@ -21,6 +21,7 @@ import { getNewSilenceUrl } from '../../silences/terms'
 import { acknowledge, unacknowledge } from '../actions/acknowledge'
 import { EndButtons } from '../actions/end_buttons'
 import { getReceiverName } from '../alert_names'
+import { getScopeSearch } from '../alert_urls'
 import { formatAlertName, quoteNote } from '../history_texts'
 import { AlertRows } from '../list/alert_rows'
 import { describeAcknowledgedShare } from '../list/headline'
@@ -31,7 +32,7 @@ import { NoteForm } from './note_form'
 
 const INITIAL_ALERTS = 20
 const MAX_ALERTS = 200
-const MAX_SILENCED_BY_ID = 100 // A larger incident is silenced by its common tags.
+const MAX_SILENCED_BY_ID = 100 // A larger incident is silenced by its common tags and the list's filter.
 
 /* The timeline has only IDs, so the names come from the listed `alerts`. */
 const listAlertNames = (event: IncidentEvent, alerts: AlertRow[]): string => {
@@ -75,7 +76,7 @@ function IncidentHistory({ incident, alerts }: { incident: IncidentDetails; aler
   return (
     <div class="section">
       <h2>
-        What happened <a href="/timeline">Timeline</a>
+        What happened <a href={`/timeline${getScopeSearch()}`}>Timeline</a>
       </h2>
       <div class="log events">
         {lines
@@ -108,6 +109,9 @@ function OpenAlertsPlot({ curve: { from, to, counts } }: { curve: IncidentDetail
 function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[] }) {
   const [runAction, error] = useAction()
   const isMine = !!alert.by && alert.by.name === getUserName()
+  const { open = 1, acknowledged = 0, silenced = 0 } = alert.count > 1 ? (alert.incident ?? {}) : {}
+  const canNameAll = alerts.length === open && open <= MAX_SILENCED_BY_ID
+  const acknowledgeLabel = alert.state === 'free' ? `Acknowledge ${pluralize(open - acknowledged - silenced, 'alert')}` : 'Acknowledge'
   return (
     <>
       <div class="actions action-bar">
@@ -117,15 +121,11 @@ function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[
           <Button
             primary
             shortcut="a"
-            label={alert.by ? 'Take over' : 'Acknowledge'}
+            label={alert.by ? 'Take over' : acknowledgeLabel}
             onClick={() => runAction(() => acknowledge([alert]))}
           />
         )}
-        <Button
-          shortcut="s"
-          label="Silence…"
-          onClick={() => navigate(getNewSilenceUrl(alerts.length > 1 && alerts.length <= MAX_SILENCED_BY_ID ? alerts : [alert]))}
-        />
+        <Button shortcut="s" label="Silence…" onClick={() => navigate(getNewSilenceUrl(canNameAll ? alerts : [alert]))} />
         <EndButtons alert={alert} runAction={runAction} />
         <Button shortcut="y" label="Copy link" onClick={copyLink} />
       </div>
@@ -135,12 +135,15 @@ function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[
   )
 }
 
-/* `row` is the incident's row in the list of alerts, if the list has it. */
-export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefined }) {
+/* `listedRow` is the incident's row in the list of alerts, if that has loaded it. */
+export function IncidentPane({ id, listedRow }: { id: string; listedRow: AlertRow | undefined }) {
   const response = useResponse<IncidentDetails>(`/alerts/incidents/${id}`, 'alerts silences deliveries')
   const { filter = '', level = '' } = Object.fromEntries(route.use().query)
   const query = { fold: id, filter, level, state: 'free,taken,ended,silenced', limit: `${MAX_ALERTS}` }
   const rows = useResponse<AlertList>(`/alerts/events?${new URLSearchParams(query)}`, 'alerts silences deliveries')
+  const rowQuery = new URLSearchParams({ fold: 'incident', incident: id, filter, level, state: 'free,taken,silenced' })
+  const ownRow = useResponse<AlertList>(listedRow ? '' : `/alerts/events?${rowQuery}`, 'alerts silences deliveries').value?.events[0]
+  const row = listedRow ?? ownRow
   const [showsAll, setShowsAll] = useState(false)
   const incident = response.value
   const alerts = rows.value?.events ?? []
@@ -173,6 +176,9 @@ export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefine
               {!incident.ended && `${incident.open} of ${pluralize(incident.alerts, 'alert')} ${incident.open === 1 ? 'is' : 'are'} open. `}
               {incident.silenced > 0 && `${incident.silenced} of them ${incident.silenced === 1 ? 'is' : 'are'} silenced. `}
               {incident.reason}
+              {(filter || level) && !incident.ended && (
+                <b> The buttons act only on the alerts that match the filter {[filter, level.toLowerCase()].join(' ').trim()}.</b>
+              )}
             </p>
             {open[0] && <RunbookLink alert={open[0]} />}
             {row && open.length > 0 && mayRespond() && <IncidentActions alert={row} alerts={open} />}
@@ -184,7 +190,7 @@ export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefine
       )}
       {alerts.length > 0 && (
         <Section title="Alerts" count={rows.value?.total} columns={['Open for', 'Status']}>
-          <AlertRows rows={alerts.slice(0, showsAll ? MAX_ALERTS : INITIAL_ALERTS)} allScreenRows={alerts} />
+          <AlertRows rows={alerts.slice(0, showsAll ? MAX_ALERTS : INITIAL_ALERTS)} allScreenRows={alerts} search={getScopeSearch()} />
           {!showsAll && alerts.length > INITIAL_ALERTS && (
             <p class="padded">
               <Button label={`Show ${pluralize(alerts.length, 'alert')}`} onClick={() => setShowsAll(true)} />

@@ -145,7 +145,7 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
 
   const incidentId = selected ? isIncidentRow(selected) && getRowKey(selected) : fold
   const detail = incidentId ? (
-    <IncidentPane key={incidentId} id={incidentId} row={selected} />
+    <IncidentPane key={incidentId} id={incidentId} listedRow={selected} />
   ) : keyInUrl ? (
     <AlertPane key={keyInUrl} topic={path[1] ?? ''} id={path.slice(2).join('/')} row={selected} />
   ) : selected ? (

@@ -19,7 +19,10 @@ function loadVocabulary(): Promise<Vocabulary> {
 
 /* Shortens an error for display at its position. It drops the position, and also the expected tokens if there is a correction. */
 export function formatScriptError(error: ScriptError): string {
-  const text = error.message.replace(/^parser: /, '').replace(/ line \d+ char \d+ in ".*"\. expected: /s, ', expected ')
+  const text = error.message
+    .replace(/^parser: |^line \d+ char \d+: /, '')
+    .replace(/\*pipeline\.(\w)(\w*)Node/g, (_, first, rest) => `${first.toLowerCase()}${rest}()`)
+    .replace(/ line \d+ char \d+ in ".*"\. expected: /s, ', expected ')
   if (error.correction) return text.replace(/, expected .*/s, '')
   return error.hint ? `${text}: ${error.hint}` : text
 }

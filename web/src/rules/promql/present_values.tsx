@@ -2,7 +2,9 @@
 
 import { LevelIcon } from '../../components/level_icon'
 import { formatNumber } from '../../lib/format'
-import type { Series } from './store'
+import { splitCondition } from './condition'
+import { convertScript } from './entries'
+import { queryStore, type Series, useStoreData } from './store'
 
 const MAX_LISTED = 4
 
@@ -14,6 +16,17 @@ function describeSeries({ metric }: Series, all: Series[]): string {
     all.length === 1 ? name !== '__name__' : name === 'instance' || all.some((other) => other.metric[name] !== value)
   const labels = Object.entries(metric).filter(isDistinctive)
   return labels.map(([name, value]) => `${name}=${value}`).join(' ') || 'the only series'
+}
+
+/* Shows the present values of a saved rule. Its whole expression returns nothing while all is well, and also if it has a misspelt name. */
+export function SavedRuleValues({ script }: { script: string }) {
+  const { value } = useStoreData(async () => {
+    const { store = '', rule } = (await convertScript(script)) ?? {}
+    if (!rule?.expr) return undefined
+    const { query, operator } = splitCondition(`${rule.expr}`)
+    return { operator, measured: await queryStore(store, query), alerting: await queryStore(store, `${rule.expr}`) }
+  }, [script, Math.floor(Date.now() / 30_000)])
+  return value ? <PresentValues {...value} /> : null
 }
 
 export function PresentValues({ measured, alerting, operator }: { measured: Series[]; alerting: Series[]; operator: string }) {
