@@ -339,6 +339,11 @@ class SharedAlerts(unittest.TestCase):
         self.assertEqual([self.a.get(f'/alerts/events?filter={text}')['total'] for text in ('team=db', 'team=web', 'team!=db')], [1, 0, 0])
         self.a.client('kapacitor', 'silence', 'add', 'team=db', '1h')
         self.assertEqual(self.a.get('/alerts/events?state=silenced')['total'], 1)
+        # The silence keeps its meaning when a client of Alertmanager extends it.
+        [shown] = json.loads(self.a.request('GET', '/api/v2/silences')[1])
+        matchers = [{key: matcher[key] for key in ('name', 'value', 'isRegex', 'isEqual')} for matcher in shown['matchers']]
+        self.assertEqual(self.a.request('POST', '/api/v2/silences', shown | {'matchers': matchers, 'endsAt': '2200-01-01T00:00:00Z'})[0], 200)
+        self.assertEqual(self.a.get('/alerts/events?state=silenced')['total'], 1)
 
 
 class Login(unittest.TestCase):

@@ -97,8 +97,12 @@ void kap_silence_matchers_json(const struct kap_silence *s, struct kap_json *j)
     for (size_t i = 0; i < s->ntags; i++)
         write_glob(j, kap_tag_label(s->tags[i].key, s->arena), s->tags[i].value);
     write_levels(j, s->levels);
-    for (size_t i = 0; i < s->nmatchers; i++)
-        kap_matcher_json(&s->matchers[i], j);
+    for (size_t i = 0; i < s->nmatchers; i++) {
+        /* Clients would not send "isTerm" back, and an extended silence would then count as another one. */
+        struct kap_matcher shown = s->matchers[i];
+        shown.is_term = false;
+        kap_matcher_json(&shown, j);
+    }
     if (s->nalerts) {
         write_alerts(j, s, "topic");
         write_alerts(j, s, "id");
