@@ -25,10 +25,10 @@ struct kap_matcher {
     bool is_equal;
     /* As in filters: case is ignored, and a text may have the wildcards '*' and '?'. */
     bool is_loose;
-    /* Must match the whole value. If it is NULL, `value` is compared as text. */
-    const struct kap_regex *regex;
     /* "isTerm": as in the filter of a list, the label's second value counts too (kap_event_find_second_value()). */
     bool is_term;
+    /* Must match the whole value. If it is NULL, `value` is compared as text. */
+    const struct kap_regex *regex;
 };
 
 #define KAP_LEVEL_LABEL "kapacitor_level" /* The value is "info", "warning" or "critical". */
