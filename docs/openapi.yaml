@@ -1932,6 +1932,8 @@ paths:
       - {name: topic, in: query, schema: {type: string}, description: A pattern.}
       - {name: fold, in: query, schema: {type: string}, description: 'true: related alerts are one row. incident:
           each incident is one row. The key of such a row or the ID of an incident: only what is in it.'}
+      - {name: name, in: query, schema: {type: string}, description: 'Only the alerts with this ID, TOPIC/ID or name.'}
+      - {name: incident, in: query, schema: {type: string}, description: 'Only the alerts of this incident, with any fold.'}
       - {name: offset, in: query, schema: {type: integer, default: 0}}
       - {name: limit, in: query, schema: {type: integer, default: 50, maximum: 25000}}
       responses:
@@ -2278,6 +2280,7 @@ paths:
                     type: array
                     items: {$ref: '#/components/schemas/Silence'}
                   alerts: {type: integer, description: Number of alerts.}
+                  replaces: {type: boolean, description: An acknowledgement or a handover was replaced.}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -5878,6 +5881,7 @@ components:
               value: {type: string}
               isRegex: {type: boolean}
               isEqual: {type: boolean}
+              isTerm: {type: boolean, description: 'It comes from a filter, so team also matches the team to which an alert is addressed, alertname its task, and severity its tag.'}
         starts: {type: string, format: date-time}
         windows:
           type: array
@@ -5903,6 +5907,7 @@ components:
               seen: {type: string, format: date-time, description: 'The latest change of the alert that the author knew of; by default created. With until, an alert that began later is not silent.'}
               confirmed: {type: string, format: date-time, description: When the author has last repeated the acknowledgement of an open-ended alert.}
               incident: {type: boolean, description: Alerts that join the incident of this one are acknowledged too.}
+              incident-filter: {type: string, description: 'Instead of incident: only joining alerts that pass this filter are acknowledged.'}
               sent-to: {type: string, description: 'Limits incident to the alerts of one contact (ann/ntfy) or handler (TOPIC:HANDLER).'}
               notify: {type: boolean, description: 'The alert was handed over to the author, who is notified of it.'}
               handed-by: {type: string, description: 'Who has handed the alert over. It is then neither acknowledged nor silent.'}
@@ -6188,6 +6193,7 @@ components:
               value: {type: string}
               isRegex: {type: boolean}
               isEqual: {type: boolean}
+              isTerm: {type: boolean, description: 'It comes from a filter, so team also matches the team to which an alert is addressed, alertname its task, and severity its tag.'}
         starts: {type: string, format: date-time}
         windows:
           type: array
@@ -6214,6 +6220,7 @@ components:
               seen: {type: string, format: date-time, description: 'The latest change of the alert that the author knew of; by default created. With until, an alert that began later is not silent.'}
               confirmed: {type: string, format: date-time, description: When the author has last repeated the acknowledgement of an open-ended alert.}
               incident: {type: boolean, description: Alerts that join the incident of this one are acknowledged too.}
+              incident-filter: {type: string, description: 'Instead of incident: only joining alerts that pass this filter are acknowledged.'}
               sent-to: {type: string, description: 'Limits incident to the alerts of one contact (ann/ntfy) or handler (TOPIC:HANDLER).'}
               notify: {type: boolean, description: 'The alert was handed over to the author, who is notified of it.'}
               handed-by: {type: string, description: 'Who has handed the alert over. It is then neither acknowledged nor silent.'}

@@ -343,7 +343,7 @@ class Console(unittest.TestCase):
         self.assertNotIn('Task Full', b.text())
         b.press('s')
         b.sees('1 open alert would be silenced')
-        self.assertEqual(b.eval('document.querySelectorAll(".chip").length'), 2)
+        self.assertEqual(b.eval('new URLSearchParams(location.search).getAll("about").length + document.querySelector("#where").value'), '1')
 
     @soak_only
     def test_an_alert_goes_into_a_chat_and_onto_paper(self):

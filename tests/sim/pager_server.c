@@ -162,7 +162,7 @@ static void put_response(struct server *s, struct kap_row_name row, struct kap_s
 
 /* With `sent_to`, the acknowledgement covers the incident. */
 static void acknowledge_row(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
-                            struct kap_str sent_to, int64_t expires_ns)
+                            struct kap_str sent_to, struct kap_str filter, int64_t expires_ns)
 {
     put_response(ctx, row, by, (struct kap_silence_alert){ .covers_incident = sent_to.n > 0, .sent_to = sent_to });
 }
@@ -240,7 +240,7 @@ void server_acknowledge(struct server *s, const struct message *m)
     for (int a = 0; a < ALERTS; a++)
         if (is_linked[a] && (!m->is_call || kap_topics_get_row_level(s->topics, s->rows[a]) <= m->link.level))
             acknowledge_row(s, s->rows[a], kap_str(names[m->person]), KAP_STR(""),
-                            m->link.is_incident ? m->link.contact : KAP_STR(""), 0);
+                            m->link.is_incident ? m->link.contact : KAP_STR(""), KAP_STR(""), 0);
 }
 
 void server_report_outcome(struct server *s, const struct message *m, enum kap_miss miss)

@@ -54,17 +54,6 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
-/* Warns of a term such as level=critcal, because an empty list would suggest that nothing is wrong. */
-static void warn_of_unknown_level(const char *term)
-{
-    enum kap_level level;
-    if (!kap_str_has_prefix(kap_str(term), KAP_STR("level=")))
-        return;
-    const char *value = term + strlen("level=");
-    if (!strpbrk(value, "~*?[\"', ") && !kap_level_parse(kap_str(value), &level))
-        fprintf(stderr, "warning: there is no level \"%s\"; use info, warning or critical\n", value);
-}
-
 /* Warns if the terms of the filter contradict each other, as host=db1 and host=db2 do. */
 static void warn_of_impossible_filter(struct kap_str text)
 {
@@ -162,8 +151,6 @@ static int list_alerts(struct kap_client *c, const char *incident, char **words,
     const struct kap_alert_search search = { filter.p, incident ? KAP_OPEN_STATES ",ended" : state, incident };
     if (kap_alerts_fetch(c, search, &all, &total, &err) != KAP_OK)
         return kap_program_report_error(&err);
-    for (i = 0; i < n && total == 0; i++)
-        warn_of_unknown_level(words[i]);
     if (total == 0)
         warn_of_impossible_filter(kap_buf_str(&filter));
     if (kap_command_json)
@@ -475,8 +462,6 @@ static int print_report(struct kap_client *c, char **words, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf filter = { 0 };
     write_filter(words, n, &filter);
-    for (size_t i = 0; i < n; i++)
-        warn_of_unknown_level(words[i]);
     return kap_alerts_print_report(
         c, &(struct kap_report_flags){ last, report_from, to, report_zone, filter.n ? filter.p : NULL });
 }

@@ -93,11 +93,11 @@ static enum kap_status normalise_file(json_t *file, struct kap_str name, json_t 
     return KAP_OK;
 }
 
-/* Returns whether the YAML value of `key` is read as a string, which holds for all but two boolean keys. Otherwise the
+/* Returns whether the YAML value of `key` is read as a string, which holds for all but the boolean keys. Otherwise the
  * tag patterns in `rack: 07` and `country: no` would become a number and a boolean. */
 static bool is_string_key(const char *key)
 {
-    return strcasecmp(key, "isRegex") != 0 && strcasecmp(key, "isEqual") != 0;
+    return strcasecmp(key, "isRegex") != 0 && strcasecmp(key, "isEqual") != 0 && strcasecmp(key, "isTerm") != 0;
 }
 
 enum kap_status kap_silence_read_file(struct kap_str text, struct kap_str name, json_t **ret, struct kap_error *err)

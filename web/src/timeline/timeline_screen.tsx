@@ -1,6 +1,7 @@
 /* The screen "Timeline": the incidents and pages of a range of time, for the handover or the review of a shift. It can be copied as text. */
 
 import { useState } from 'preact/hooks'
+import { getScopeSearch } from '../alerts/alert_urls'
 import { quoteNote } from '../alerts/history_texts'
 import type { Incident, IncidentReport } from '../api/types'
 import { useResponse } from '../api/use_response'
@@ -31,7 +32,7 @@ const formatMoment = (time: string | number): string =>
 
 const IncidentLink = ({ incident, name }: { incident: Incident; name: string }) =>
   !incident.ended || isRecent(incident.ended) ? (
-    <a class="item-name" href={`/?fold=${incident.id}`}>
+    <a class="item-name" href={`/${getScopeSearch({ fold: incident.id })}`}>
       <bdi>{name}</bdi>
     </a>
   ) : (
