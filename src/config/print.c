@@ -5,9 +5,12 @@
 #include "base/memory/mem.h"
 #include "base/numbers/number.h"
 #include "base/time/duration.h"
+#include "config/compare.h"
 #include "config/internal.h"
 
+#include <jansson.h>
 #include <math.h>
+#include <strings.h>
 
 static void print_string(struct kap_buf *out, struct kap_str s)
 {
@@ -189,6 +192,39 @@ void kap_config_each_difference(const struct kap_config *a, const struct kap_con
                 if (p->option && !has_same_value(p, s, t, i))
                     fn(ctx, s->def->name, p->option);
     }
+}
+
+/* Returns whether the named element of the section `k` has the same value of `key` in both configurations. */
+static bool has_same_key(const struct kap_config *a, const struct kap_config *b, size_t k, struct kap_str element,
+                         const char *key)
+{
+    const struct kap_config_state *s = &a->states[k];
+    const struct kap_prop *p = s->def->props;
+    struct kap_str name;
+    size_t index;
+    while (p->kind != KAP_PROP_END && !(p->option && strcasecmp(p->option, key) == 0))
+        p++;
+    for (size_t i = 0; p->kind != KAP_PROP_END && kap_config_element_name(a, s->def->name, i, &name, &index); i++)
+        if (kap_str_eq(name, element))
+            return has_same_value(p, s, &b->states[k], index);
+    return false;
+}
+
+bool kap_config_has_value(const struct kap_config *c, struct kap_str section, struct kap_str element, const char *key,
+                          const struct json_t *value)
+{
+    json_auto_t *options = json_pack("{s:O}", key, value);
+    const struct kap_config_change change = { .section = section, .element = element, .options = options };
+    struct kap_config *changed;
+    struct kap_error ignored;
+    bool is_same = false;
+    if (kap_config_override(c, &change, 1, &changed, &ignored) != KAP_OK)
+        return false;
+    for (size_t k = 0; k < c->nstates; k++)
+        if (kap_str_is(section, c->states[k].def->name))
+            is_same = has_same_key(c, changed, k, element, key);
+    kap_config_free(changed);
+    return is_same;
 }
 
 /* --- JSON for the API --- */

@@ -58,6 +58,11 @@ static const char *const kind_names[KAP_DEFINITION_KINDS] = {
     [KAP_DEFINITION_HEARTBEAT] = "heartbeat",
 };
 
+const char *kap_audit_get_kind_name(enum kap_definition_kind kind)
+{
+    return kind_names[kind];
+}
+
 /* --- records --- */
 
 /* Writes a record to the journal on disk, and has it sent to the other members. */

@@ -38,7 +38,10 @@ void kap_audit_note(struct kap_audit *a, const char *kind, const char *id, const
 /* Returns the journal, whose records are JSON objects, or NULL if it could not be opened. `a` owns it. */
 struct kap_journal *kap_audit_journal(struct kap_audit *a);
 
-/* The routes at /audit. Their context is a struct kap_api. */
+/* Returns the word for a kind of definition in the records, such as "on-call". */
+const char *kap_audit_get_kind_name(enum kap_definition_kind kind);
+
+/* The routes at /audit, and GET /definitions/applied. Their context is a struct kap_api. */
 extern const struct kap_route kap_routes_audit[];
 
 #endif

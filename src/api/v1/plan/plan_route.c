@@ -1,7 +1,8 @@
 /* POST /definitions/plan: responds with the alerts that would stop or start paging after the changes in the request's
- * body (page_effects.h). Nothing is stored or sent. */
+ * body (page_effects.h). Nothing is stored or sent. The table also has the routes of applied_files.h. */
 #include "api/v1/plan/page_effects.h"
 
+#include "api/v1/plan/applied_files.h"
 #include "api/v1/resource.h"
 #include "api/v1/offline/recording.h"
 #include "base/memory/mem.h"
@@ -36,6 +37,15 @@ static void plan_changes(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_plan[] = {
     { "POST", "/definitions/plan", plan_changes, KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS,
-      MAX_BODY_BYTES, NULL, "templates tasks handlers people schedules inhibitions silences heartbeats configures" },
+      MAX_BODY_BYTES, NULL,
+      "templates tasks handlers people schedules inhibitions silences heartbeats configures disables" },
+    { "PATCH", "/definitions/applied", kap_applied_files_record, KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS,
+      2 << 20 },
+    { "POST", "/definitions/compare", kap_applied_files_compare,
+      KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, MAX_BODY_BYTES },
+    { "POST", "/definitions/compare/config", kap_applied_files_compare_options,
+      KAP_FOR_CONFIG | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 1 << 20, NULL, "section element options" },
+    { "POST", "/definitions/compare/password", kap_applied_files_compare_password, KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS,
+      65536, NULL, "name password" },
     { 0 },
 };
