@@ -212,7 +212,9 @@ static enum kap_status report_error_response(const struct kap_client *c, long st
  * server's URL. */
 static void build_url(const struct kap_client *c, const char *path, struct kap_buf *url)
 {
-    kap_buf_addf(url, "%s%s%s", c->base, strncmp(path, "/kapacitor/", 11) == 0 ? "" : KAP_HTTP_BASE, path);
+    const bool has_prefix = kap_str_has_prefix(kap_str(path), KAP_STR("/kapacitor/")) ||
+                            kap_str_has_prefix(kap_str(path), KAP_STR("/api/v2/"));
+    kap_buf_addf(url, "%s%s%s", c->base, has_prefix ? "" : KAP_HTTP_BASE, path);
     if (c->query[0] && c->query[1])
         kap_buf_addf(url, "%c%s", strchr(path, '?') ? '&' : '?', c->query + 1);
 }

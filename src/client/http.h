@@ -33,9 +33,9 @@ enum kap_status kap_client_set_idempotency_key(struct kap_client *c, const char 
  * and for kap_client_download() also the time without data. The default, 0, means no limit. */
 void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns);
 /* Sends a request and waits for the response, whose body is appended to `out`. Both `body` and `out` may be NULL.
- * `path` is relative to /kapacitor/v1, as in "/tasks?pattern=a", unless it starts with /kapacitor/. The response's
- * X-Kapacitor-Warning headers are printed to standard error, except for validation warnings. It fails for a server
- * of this project that is older than 0.7.0, to which no change is ever sent. */
+ * `path` is relative to /kapacitor/v1, as in "/tasks?pattern=a", unless it starts with /kapacitor/ or /api/v2/. The
+ * response's X-Kapacitor-Warning headers are printed to standard error, except for validation warnings. It fails for a
+ * server of this project that is older than 0.7.0, to which no change is ever sent. */
 enum kap_status kap_client_call(struct kap_client *c, const char *method, const char *path, const struct kap_str *body,
                                 struct kap_buf *out, struct kap_error *err);
 /* Like kap_client_call(), but with JSON bodies. Unless `ret` is NULL, `*ret` is set to the parsed response, which the

@@ -5,6 +5,7 @@
 #include "api/v1/validation.h"
 
 #include "api/v1/offline/recording.h"
+#include "api/v1/plan/selectors.h"
 #include "api/v1/resource.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -13,6 +14,7 @@
 #include "inputs/log/survey.h"
 #include "net/prometheus/client.h"
 #include "storage/disk.h"
+#include "tasks/outlines.h"
 #include "tasks/prometheus_rules/rule_files.h"
 #include "tasks/task.h"
 
@@ -97,16 +99,72 @@ void kap_reply_validation(const struct kap_api *api, struct kap_request *rq, con
 /* No query is started after this total time, because clients wait for only a minute. */
 #define ALL_QUERIES_NS (20 * KAP_S)
 
-/* Runs an expression at the store to see whether it is accepted. It is evaluated for a time in 1970, for which the
- * store has no samples, so that it costs little more than parsing. */
-static enum kap_status try_expression(struct kap_prometheus *client, struct kap_str text, struct kap_error *err)
+/* The check of the expressions of one proposal. */
+struct store_check {
+    const struct kap_api *api;
+    json_t *findings;
+    /* The user may only read, and so must not run own queries with the store's credentials. The store then only parses
+     * the expressions, and is asked whether metrics exist. */
+    bool is_for_reader;
+    /* The proposal asks for the selectors that have no series. */
+    bool checks_series;
+    /* No query is started after this monotonic time. */
+    int64_t end_ns;
+};
+
+/* Runs a query, and sets `*ret_is_empty` to whether the response has no series. */
+static enum kap_status run_query(struct kap_prometheus *client, struct kap_str text, int64_t time_ns,
+                                 bool *ret_is_empty, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 };
-    const struct kap_prometheus_query q = { .expression = text, .time_ns = KAP_HOUR * 24 * 364 };
+    const struct kap_prometheus_query q = { .expression = text, .time_ns = time_ns };
     struct kap_prometheus_result result;
     const enum kap_status st = kap_prometheus_run_query(client, &q, &body, &result, err);
+    *ret_is_empty = result.n == 0;
     kap_prometheus_result_done(&result);
     return st;
+}
+
+/* Finds out whether the store accepts an expression. Not all stores can only parse one, so it is evaluated if the user
+ * may do that. The store has no samples for the chosen time in 1970, so that this costs little more. */
+static enum kap_status try_expression(const struct store_check *check, struct kap_prometheus *client,
+                                      struct kap_str text, struct kap_error *err)
+{
+    bool ignored;
+    return check->is_for_reader ? kap_prometheus_parse_expression(client, text, err)
+                                : run_query(client, text, KAP_HOUR * 24 * 364, &ignored, err);
+}
+
+/* Returns true if the store says that the selector has had no series for a day. The cheap query comes first. */
+static bool lacks_series(const struct store_check *check, struct kap_prometheus *client, const char *selector)
+{
+    KAP_AUTO_FREE char *now = kap_asprintf("count(%s)", selector);
+    KAP_AUTO_FREE char *lately = kap_asprintf("count(last_over_time(%s[1d]))", selector);
+    const int64_t now_ns = kap_clock_wall(check->api->clock);
+    struct kap_error ignored;
+    bool is_empty;
+    return run_query(client, kap_str(now), now_ns, &is_empty, &ignored) == KAP_OK && is_empty &&
+           run_query(client, kap_str(lately), now_ns, &is_empty, &ignored) == KAP_OK && is_empty;
+}
+
+/* Warns of each selector of the expression that has no series, unless the stored task `id` has it too. */
+static void check_selectors(const struct store_check *check, struct kap_prometheus *client, const char *id,
+                            struct kap_str expression)
+{
+    json_auto_t *task = kap_tasks_get_rule(check->api->tasks, KAP_DEFINITION_TASK, kap_str(id));
+    json_auto_t *rule = kap_rule_script_read(kap_json_get_str(task, "script"), kap_tasks_registry(check->api->tasks));
+    json_auto_t *former = kap_promql_find_selectors(kap_json_get_str(json_object_get(rule, "rule"), "expr"),
+                                                    !check->is_for_reader);
+    json_auto_t *selectors = kap_promql_find_selectors(expression, !check->is_for_reader);
+    for (void *it = json_object_iter(selectors); it && kap_clock_mono(check->api->clock) < check->end_ns;
+         it = json_object_iter_next(selectors, it)) {
+        const char *selector = json_object_iter_key(it);
+        if (!json_object_get(former, selector) && lacks_series(check, client, selector))
+            json_array_append_new(check->findings,
+                                  json_pack("{s:s, s:s, s:s, s:s, s:o}", "kind", "task", "id", id, "severity",
+                                            "warning", "check", "invalid", "message",
+                                            json_sprintf("expr: %s has had no series in the last day", selector)));
+    }
 }
 
 /* Adds an error if the store refuses the expression of the task `id`, or else a warning that the check is
@@ -121,10 +179,9 @@ static void add_store_finding(json_t *findings, const char *id, bool is_error, c
 }
 
 /* Tries each of the `expressions`, which are keyed by task ID, and adds findings. A refusal counts as an error of the
- * expression only if the store accepts the trivial query "up". Any other failure, or the monotonic time `end_ns`, ends
+ * expression only if the store accepts the trivial query "up". Any other failure, or the end of the time, ends
  * the check with a warning. */
-static void check_expressions(const struct kap_api *api, struct kap_prometheus_store store, json_t *expressions,
-                              int64_t end_ns, json_t *findings)
+static void check_expressions(const struct store_check *check, struct kap_prometheus_store store, json_t *expressions)
 {
     const json_t *text;
     const char *id;
@@ -133,14 +190,16 @@ static void check_expressions(const struct kap_api *api, struct kap_prometheus_s
     json_object_foreach(expressions, id, text)
     {
         struct kap_error err;
-        const enum kap_status st = kap_clock_mono(api->clock) < end_ns
-                                       ? try_expression(client, kap_json_text(text), &err)
+        const enum kap_status st = kap_clock_mono(check->api->clock) < check->end_ns
+                                       ? try_expression(check, client, kap_json_text(text), &err)
                                        : kap_fail(&err, KAP_ETIMEOUT, "it takes too long");
+        if (st == KAP_OK && check->checks_series)
+            check_selectors(check, client, id, kap_json_text(text));
         if (st == KAP_OK)
             continue;
         struct kap_error ignored;
-        const bool is_error = st == KAP_EINVAL && try_expression(client, KAP_STR("up"), &ignored) == KAP_OK;
-        add_store_finding(findings, id, is_error, err.msg);
+        const bool is_error = st == KAP_EINVAL && try_expression(check, client, KAP_STR("up"), &ignored) == KAP_OK;
+        add_store_finding(check->findings, id, is_error, err.msg);
         if (!is_error)
             break;
     }
@@ -172,11 +231,10 @@ static json_t *select_expressions(const json_t *proposal, struct kap_str store)
 
 /* Tries each expression at its own store. Warns if there are several stores and a rule has chosen none, because it
  * would never fire at the wrong one. */
-static void check_at_each_store(const struct kap_api *api, const struct kap_prometheus_store *first,
-                                const json_t *proposal, json_t *findings)
+static void check_at_each_store(const struct store_check *check, const struct kap_prometheus_store *first,
+                                const json_t *proposal)
 {
-    const struct kap_node_defaults *d = &kap_tasks_registry(api->tasks)->defaults;
-    const int64_t end_ns = kap_clock_mono(api->clock) + ALL_QUERIES_NS;
+    const struct kap_node_defaults *d = &kap_tasks_registry(check->api->tasks)->defaults;
     json_t *unassigned = select_expressions(proposal, KAP_STR(""));
     bool has_others = false;
     for (const struct kap_prometheus_store *store = first; store < d->prometheus + d->nprometheus; store++) {
@@ -186,30 +244,30 @@ static void check_at_each_store(const struct kap_api *api, const struct kap_prom
         if (store == first)
             json_object_update(own, unassigned);
         has_others |= store != first;
-        check_expressions(api, *store, own, end_ns, findings);
+        check_expressions(check, *store, own);
     }
     if (has_others && json_object_size(unassigned))
-        json_array_append_new(findings, json_pack("{s:s, s:s, s:s, s:s, s:o}", "kind", "task", "id",
-                                                  json_object_iter_key(json_object_iter(unassigned)), "severity",
-                                                  "warning", "check", "invalid", "message",
-                                                  json_sprintf("rule files without the line \"# " KAP_RULES_STORE_KEY
-                                                               ": NAME\" query the store %s",
-                                                               first->name.p)));
+        json_array_append_new(
+            check->findings,
+            json_pack("{s:s, s:s, s:s, s:s, s:o}", "kind", "task", "id",
+                      json_object_iter_key(json_object_iter(unassigned)), "severity", "warning", "check", "invalid",
+                      "message",
+                      json_sprintf("rule files without the line \"# " KAP_RULES_STORE_KEY ": NAME\" query the store %s",
+                                   first->name.p)));
     json_decref(unassigned);
 }
 
-/* Validates a proposal, and tries its PromQL expressions at the store. Users with only read access get a warning
- * instead of the latter, because they must not run their own queries with the store's credentials. */
+/* Validates a proposal, and tries its PromQL expressions at the store. */
 static json_t *validate_with_store(const struct kap_api *api, const struct kap_request *rq, const json_t *proposal)
 {
     json_t *findings = kap_api_validate_with_data(api, rq, proposal);
     json_t *expressions = json_object_get(proposal, "expressions");
     const struct kap_prometheus_store *store = json_object_size(expressions) ? find_default_store(api) : NULL;
-    if (store && kap_request_is_reader(rq))
-        add_store_finding(findings, json_object_iter_key(json_object_iter(expressions)), false,
-                          "that needs the permission api");
-    else if (store)
-        check_at_each_store(api, store, proposal, findings);
+    const struct store_check check = { api, findings, kap_request_is_reader(rq),
+                                       json_is_true(json_object_get(proposal, "series")),
+                                       kap_clock_mono(api->clock) + ALL_QUERIES_NS };
+    if (store)
+        check_at_each_store(&check, store, proposal);
     return findings;
 }
 
@@ -242,6 +300,7 @@ static void check_definitions(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_validation[] = {
     { "POST", "/definitions/check", check_definitions,
       KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL,
-      "templates tasks handlers people schedules inhibitions heartbeats expressions stores complete configures force" },
+      "templates tasks handlers people schedules inhibitions heartbeats expressions stores complete configures force "
+      "series" },
     { 0 },
 };

@@ -62,7 +62,7 @@ void kap_prometheus_free(struct kap_prometheus *p)
 /* --- One request --- */
 
 struct request {
-    /* The query, or NULL for the list of metrics. */
+    /* The query. It is NULL for the list of metrics, and for an expression in `form` that is only parsed. */
     const struct kap_prometheus_query *query;
     /* The URL-encoded body of the request. */
     struct kap_str form;
@@ -96,7 +96,7 @@ static void write_form(const struct kap_prometheus_query *q, struct kap_buf *for
 static const char *get_api_path(const struct request *r)
 {
     if (!r->query)
-        return "label/__name__/values";
+        return r->form.n ? "format_query" : "label/__name__/values";
     return r->query->step_ns ? "query_range" : "query";
 }
 
@@ -144,7 +144,7 @@ static void set_options(CURL *h, const struct kap_prometheus *p, const struct re
     if (!r->query || r->query->step_ns)
         curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "gzip");
     curl_easy_setopt(h, CURLOPT_HTTPHEADER, p->headers);
-    if (r->query)
+    if (r->form.n)
         kap_http_set_body(h, r->form);
 }
 
@@ -261,12 +261,27 @@ enum kap_status kap_prometheus_run_query(struct kap_prometheus *p, const struct 
     return best.status == KAP_OK ? KAP_OK : kap_fail(err, best.status, "%s", best.err.msg);
 }
 
-enum kap_status kap_prometheus_list_metrics(struct kap_prometheus *p, struct kap_buf *body, struct kap_error *err)
+/* Sends a request that is no query to one URL after the other, until one is available. */
+static enum kap_status ask_any_url(struct kap_prometheus *p, struct request *r, struct kap_error *err)
 {
     enum kap_status st = KAP_EIO;
     for (size_t i = 0; i < p->store->urls.n && st == KAP_EIO; i++) {
-        kap_buf_reset(body);
-        st = query_url(p, kap_str_trim(p->store->urls.v[i]), &(struct request){ .body = body }, NULL, err);
+        kap_buf_reset(r->body);
+        st = query_url(p, kap_str_trim(p->store->urls.v[i]), r, NULL, err);
     }
     return st;
+}
+
+enum kap_status kap_prometheus_parse_expression(struct kap_prometheus *p, struct kap_str expression,
+                                                struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf form = { 0 }, body = { 0 };
+    kap_buf_adds(&form, "query=");
+    kap_url_escape(&form, expression);
+    return ask_any_url(p, &(struct request){ .form = kap_buf_str(&form), .body = &body }, err);
+}
+
+enum kap_status kap_prometheus_list_metrics(struct kap_prometheus *p, struct kap_buf *body, struct kap_error *err)
+{
+    return ask_any_url(p, &(struct request){ .body = body }, err);
 }

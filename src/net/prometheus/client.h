@@ -31,6 +31,10 @@ struct kap_prometheus_query { /* An instant query or a range query. Times are tr
 enum kap_status kap_prometheus_run_query(struct kap_prometheus *p, const struct kap_prometheus_query *q,
                                          struct kap_buf *body, struct kap_prometheus_result *ret,
                                          struct kap_error *err);
+/* Has the store parse an expression without evaluating it, so that no data are read. The errors are those of a query.
+ * Stores that lack the call, such as Prometheus before 2.38, cause KAP_EIO. */
+enum kap_status kap_prometheus_parse_expression(struct kap_prometheus *p, struct kap_str expression,
+                                                struct kap_error *err);
 /* Replaces the content of `body` with the store's list of the names of all metrics, which is not parsed. The errors are
  * those of a query. */
 enum kap_status kap_prometheus_list_metrics(struct kap_prometheus *p, struct kap_buf *body, struct kap_error *err);

@@ -68,7 +68,7 @@ bool kap_task_file_is_test(const char *path, struct kap_str text)
     if ((!kap_str_has_extension(kap_str(path), ".test.yaml") && !kap_str_has_extension(kap_str(path), ".test.yml")) ||
         kap_yaml_read(text, NULL, &tree, &ignored) != KAP_OK)
         return false;
-    const bool is_test = json_object_get(tree, "cases") != NULL;
+    const bool is_test = json_object_get(tree, "cases") || json_object_get(tree, "routes");
     json_decref(tree);
     return is_test;
 }

@@ -72,6 +72,21 @@ void kap_evaluators_show_remaining(struct kap_topics *ts, struct kap_active_aler
     kap_event_unref(ev);
 }
 
+void kap_topics_list_tasks_with_posts(struct kap_topics *ts, struct kap_map *tasks)
+{
+    const struct kap_active_alert *o;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; (o = kap_table_next(&ts->table.by_alert, &i));) {
+        bool is_posted = false;
+        for (size_t k = 0; k < o->nsources; k++)
+            is_posted |= o->sources[k].expires_ns && o->sources[k].level != KAP_LEVEL_OK;
+        for (size_t k = 0; is_posted && k < o->nsources; k++)
+            if (kap_alert_source_is_of_task(&o->sources[k]))
+                (void)kap_map_put(tasks, kap_rule_read(o->sources[k].rule).task, ts);
+    }
+    kap_unlock(&ts->lock);
+}
+
 /* --- Open alerts, for a rule that starts --- */
 
 /* Returns whether the event ID is `name`, alone or followed by labels in braces. */

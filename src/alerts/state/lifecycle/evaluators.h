@@ -3,8 +3,8 @@
  * same row in the alert table (active_alert.h). Handlers are notified when the first evaluator fires, and when the last
  * one recovers.
  *
- * Threads: the first function takes the lock of the topics. The others are for the files of the alert table, which hold
- * it. */
+ * Threads: the first two functions take the lock of the topics. The others are for the files of the alert table, which
+ * hold it. */
 #ifndef KAP_ALERTS_STATE_EVALUATORS_H
 #define KAP_ALERTS_STATE_EVALUATORS_H
 
@@ -12,12 +12,16 @@
 
 struct kap_active_alert;
 struct kap_alert_source;
+struct kap_map;
 struct kap_topics;
 
 /* Calls `fn` for each open alert with labels whose `alertname` is `name`. `is_own` tells whether `task` is one of its
  * evaluators. A rule uses this when it starts. Any thread may call it, and `fn` runs without the lock. */
 void kap_topics_visit_open_alerts(struct kap_topics *ts, struct kap_str task, struct kap_str name,
                                   void (*fn)(void *ctx, const struct kap_event *ev, bool is_own), void *ctx);
+
+/* Adds to the set `tasks` the ID of each task that has an open alert which is also posted. Any thread may call it. */
+void kap_topics_list_tasks_with_posts(struct kap_topics *ts, struct kap_map *tasks);
 
 /* --- With the lock of the topics held --- */
 

@@ -170,8 +170,8 @@ static void predict_receiver(struct route *r, const struct kap_handler *h, const
 {
     KAP_AUTO_BUF struct kap_buf detail = { 0 };
     const struct kap_strings targets = get_next_topics(r, h);
-    const bool is_due = !kap_topic_explain_mismatch(r->topic, h, match, &r->ev, &detail) &&
-                        !explain_obstacle(r, h, &detail);
+    const bool is_matching = !kap_topic_explain_mismatch(r->topic, h, match, &r->ev, &detail);
+    const bool is_due = is_matching && !explain_obstacle(r, h, &detail);
     const bool is_notified = is_due &&
                              (!h->type->escalates || write_people(r, *(const struct kap_str *)h->options, &detail));
     for (size_t i = 0; is_notified && i < targets.n; i++) {
@@ -180,8 +180,11 @@ static void predict_receiver(struct route *r, const struct kap_handler *h, const
     }
     if (detail.n == 0 && h->rules.is_fallback)
         kap_buf_adds(&detail, "no other handler matches");
+    KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+    const bool is_broken = is_matching && !is_notified &&
+                           (is_due || h->disabled || explain_missing_service(r, h, &ignored));
     r->q->fn(r->q->ctx, &(struct kap_predicted_receiver){ r->ev.topic, h, is_notified, is_due && !is_notified,
-                                                          kap_buf_str(&detail) });
+                                                          kap_buf_str(&detail), is_matching, is_broken });
 }
 
 void kap_topics_predict_route(struct kap_topics *ts, const struct kap_route_query *q)
@@ -272,6 +275,10 @@ static void write_receiver(void *ctx, const struct kap_predicted_receiver *r)
     kap_json_member_cstr(w->j, "kind", r->handler->type->kind);
     kap_json_member_bool(w->j, "notified", r->is_notified);
     kap_json_member_str(w->j, "detail", r->detail);
+    kap_json_member_bool(w->j, "matches", r->is_matching);
+    kap_json_member_bool(w->j, "broken", r->is_broken);
+    if (r->handler->rules.receiver)
+        kap_json_member_str(w->j, "receiver", kap_sym_str(r->handler->rules.receiver));
     kap_json_object_end(w->j);
 }
 

@@ -15,6 +15,10 @@ struct kap_predicted_receiver {
     bool lacks_people;
     /* Whom the handler notifies, or why it is not notified. It is complete only with `wants_details`. */
     struct kap_str detail;
+    /* The handler's conditions select the alert, whatever else keeps it from being notified. */
+    bool is_matching;
+    /* It matches, but its kind is disabled, or its service or its schedule cannot notify anybody. */
+    bool is_broken;
 };
 
 struct kap_route_query {

@@ -3,6 +3,7 @@
 
 #include "alerts/state/events/forwarded_event.h"
 #include "alerts/state/events/identity.h"
+#include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/events/rule.h"
 #include "alerts/state/topics/recipients.h"
@@ -14,6 +15,8 @@
 #include "lang/pipeline/bind.h"
 #include "lang/tick/tick.h"
 #include "stream/nodes/nodes.h"
+#include "stream/nodes/prometheus_rule/rule.h"
+#include "stream/nodes/sources/query_prom.h"
 #include "tasks/outlines.h"
 #include "tasks/secrets.h"
 
@@ -179,6 +182,31 @@ static const struct kap_graph_node *find_similar_node(const struct kap_graph *g,
     return best;
 }
 
+/* Returns the node of the Prometheus rule that feeds the alert node, or NULL. */
+static const struct kap_graph_node *find_rule_node(const struct kap_graph_node *alert)
+{
+    const bool has_rule = alert->type == &kap_node_alert && alert->parents[0]->type == &kap_node_rule;
+    return has_rule ? alert->parents[0] : NULL;
+}
+
+static struct kap_str get_expression(const struct kap_graph_node *rule)
+{
+    return ((const struct kap_query_prom *)rule->parents[0]->config)->text;
+}
+
+/* Returns the alert node of a new task whose Prometheus rule has the same expression as that of `former`, or NULL. The
+ * ID of a rule's task changes with its name, and among rules of one name also with its labels. */
+static const struct kap_graph_node *find_renamed_rule(const struct task *t, const struct kap_graph_node *former)
+{
+    const struct kap_graph *g = t->graphs[KAP_PLAN_BEFORE] ? NULL : t->graphs[KAP_PLAN_AFTER];
+    for (size_t i = 0; g && find_rule_node(former) && i < g->n; i++) {
+        const struct kap_graph_node *rule = find_rule_node(g->nodes[i]);
+        if (rule && kap_str_eq(get_expression(rule), get_expression(find_rule_node(former))))
+            return g->nodes[i];
+    }
+    return NULL;
+}
+
 /* Returns the alert node that continues `former` after the changes, and sets `*t` to its task. That is another task if
  * the node has moved there unchanged, as in a rename. Returns NULL if there is no such node. */
 static const struct kap_graph_node *find_successor(struct kap_alert_entries *all, const struct kap_graph_node *former,
@@ -195,6 +223,12 @@ static const struct kap_graph_node *find_successor(struct kap_alert_entries *all
         if (node)
             *t = other;
     }
+    for (void *it = json_object_iter(changes); it && !node; it = json_object_iter_next(changes, it)) {
+        const struct task *other = get_task(all, kap_str(json_object_iter_key(it)));
+        node = other->is_enabled[KAP_PLAN_AFTER] ? find_renamed_rule(other, former) : NULL;
+        if (node)
+            *t = other;
+    }
     return node;
 }
 
@@ -208,6 +242,7 @@ static void enter_at_node(struct kap_alert_entries *all, struct kap_alert_entry 
     const struct kap_str anonymous = kap_str(kap_arena_printf(all->arena, "main:%s:%s", t->id.p, node->name));
     struct kap_error err;
     to->task = t->id;
+    to->rule = find_rule_node(node) ? find_rule_node(node)->config : NULL;
     if (kap_topics_has_topic(all->sites[side]->topics, anonymous) ||
         kap_topics_open(all->sites[side]->topics, anonymous, node, &err) == KAP_OK)
         to->topics[to->ntopics++] = anonymous;
@@ -232,6 +267,7 @@ static void enter_from_task(struct kap_alert_entries *all, const struct kap_even
         for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
             if (t->is_enabled[side])
                 enter_at_topic(all, &entry->sides[side], ev->topic);
+        entry->is_rule_gone = !t->is_enabled[KAP_PLAN_AFTER];
     } else {
         const struct kap_graph_node *node = find_successor(all, former, &next);
         if (t->is_enabled[KAP_PLAN_BEFORE])
@@ -239,6 +275,7 @@ static void enter_from_task(struct kap_alert_entries *all, const struct kap_even
         if (node)
             enter_at_node(all, entry, KAP_PLAN_AFTER, next, node, kap_rule_get_topic(node));
         entry->is_edited = node && t->is_edited;
+        entry->is_rule_gone = !node;
     }
     if (entry->sides[KAP_PLAN_AFTER].ntopics == 0)
         entry->sides[KAP_PLAN_AFTER].absence = kap_arena_printf(all->arena, "the task %s %s", t->id.p,
@@ -291,7 +328,8 @@ static void enter_from_heartbeat(struct kap_alert_entries *all, const struct kap
     enter_by_name(all, entry, KAP_PLAN_BEFORE, former->topic);
     if (json_is_object(change))
         (void)kap_heartbeat_rule_read(name, change, &next, &err);
-    if (json_is_null(change))
+    entry->is_rule_gone = json_is_null(change);
+    if (entry->is_rule_gone)
         entry->sides[KAP_PLAN_AFTER].absence = kap_arena_printf(all->arena, "the heartbeat %.*s is removed",
                                                                 KAP_STR_ARG(name));
     else
@@ -356,6 +394,67 @@ const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *a
     return entry;
 }
 
+/* --- The labels of Prometheus rules --- */
+
+static const struct kap_tag *find_label(const struct kap_rule_config *rule, const struct kap_sym *key)
+{
+    for (size_t i = 0; rule && i < rule->labels.n; i++)
+        if (rule->labels.v[i].key == key)
+            return &rule->labels.v[i];
+    return NULL;
+}
+
+static bool is_template(struct kap_str text)
+{
+    return memmem(text.p, text.n, "{{", 2) != NULL;
+}
+
+/* The series behind a past alert is not known, so a label with a template keeps the value that it had. */
+struct kap_event kap_alert_entry_make_event(const struct kap_alert_entry *entry, enum kap_plan_side side,
+                                            const struct kap_event *ev)
+{
+    const struct kap_rule_config *rule = entry->sides[side].rule, *former = entry->sides[KAP_PLAN_BEFORE].rule;
+    struct kap_event raised = kap_event_borrow(ev);
+    if (entry->sides[side].task.n)
+        raised.task = entry->sides[side].task;
+    if (!rule) {
+        raised.tags = kap_tags_ref(ev->tags);
+        return raised;
+    }
+    KAP_AUTO_FREE struct kap_tag *labels = KAP_ARRAY(struct kap_tag, ev->tags->n + rule->labels.n + 1);
+    size_t n = 0;
+    for (size_t i = 0; i < ev->tags->n; i++) {
+        const struct kap_tag *own = find_label(rule, ev->tags->v[i].key);
+        if (own ? is_template(own->val) : !find_label(former, ev->tags->v[i].key))
+            labels[n++] = ev->tags->v[i];
+    }
+    for (size_t i = 0; i < rule->labels.n; i++)
+        if (rule->labels.v[i].val.n && !is_template(rule->labels.v[i].val))
+            labels[n++] = rule->labels.v[i];
+    raised.tags = kap_tags_new(labels, n);
+    raised.name = rule->name;
+    raised.level = kap_labels_get_level(raised.tags);
+    raised.from_labels = true;
+    return raised;
+}
+
+/* Returns whether the entry has a Prometheus rule on both sides, with different names or labels. */
+static bool is_relabelled(const struct kap_alert_entry *entry)
+{
+    const struct kap_rule_config *before = entry->sides[KAP_PLAN_BEFORE].rule,
+                                 *after = entry->sides[KAP_PLAN_AFTER].rule;
+    if (!before || !after)
+        return false;
+    bool differs = !kap_str_eq(before->name, after->name) || before->labels.n != after->labels.n;
+    for (size_t i = 0; i < before->labels.n && !differs; i++) {
+        const struct kap_tag *label = find_label(after, before->labels.v[i].key);
+        differs = !label || !kap_str_eq(label->val, before->labels.v[i].val);
+    }
+    return differs;
+}
+
+/* --- Edited tasks --- */
+
 static bool can_be_critical(const struct kap_graph_node *node)
 {
     if (node->type != &kap_node_alert)
@@ -397,16 +496,17 @@ void kap_alert_entries_each_edited(struct kap_alert_entries *all,
     for (void *it = json_object_iter(changes); it; it = json_object_iter_next(changes, it)) {
         const struct task *t = get_task(all, kap_str(json_object_iter_key(it)));
         const struct kap_graph *g = t->graphs[KAP_PLAN_BEFORE];
-        for (size_t i = 0; t->is_edited && i < g->n; i++) {
-            if (!can_be_critical(g->nodes[i]))
+        for (size_t i = 0; g && i < g->n; i++) {
+            const bool has_rule = find_rule_node(g->nodes[i]) != NULL;
+            if (!has_rule && !(t->is_edited && can_be_critical(g->nodes[i])))
                 continue;
-            struct kap_alert_entry entry = { 0 };
+            struct kap_alert_entry *entry = KAP_ARENA_NEW(all->arena, struct kap_alert_entry);
             ev.task = t->id;
             ev.node = kap_str(g->nodes[i]->name);
             ev.topic = kap_rule_get_topic(g->nodes[i]);
-            enter_from_task(all, &ev, &entry);
-            if (entry.is_edited)
-                fn(ctx, &entry, &ev);
+            enter_from_task(all, &ev, entry);
+            if (has_rule ? is_relabelled(entry) : entry->is_edited)
+                fn(ctx, entry, &ev);
         }
     }
     kap_tags_unref(ev.tags);

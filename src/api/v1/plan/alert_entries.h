@@ -8,6 +8,8 @@
 
 #include "api/v1/plan/draft_site.h"
 
+struct kap_rule_config; /* stream/nodes/prometheus_rule/rule.h */
+
 struct kap_alert_entry {
     struct kap_entry_side {
         struct kap_str topics[2];
@@ -16,9 +18,13 @@ struct kap_alert_entry {
         struct kap_str task;
         /* Why there are no topics, such as "the task cpu is removed", or NULL. */
         const char *absence;
+        /* The Prometheus rule that gives the alert its name and labels, or NULL. */
+        const struct kap_rule_config *rule;
     } sides[KAP_PLAN_SIDES];
     /* The script or the vars of the task change, so it is unknown whether it still raises the alert. */
     bool is_edited;
+    /* The changes delete or disable the task, alert node or heartbeat that raises the alert. */
+    bool is_rule_gone;
 };
 
 struct kap_alert_entries;
@@ -28,8 +34,13 @@ struct kap_alert_entries *kap_alert_entries_new(struct kap_draft_site *const sit
 void kap_alert_entries_free(struct kap_alert_entries *all);
 /* Returns the entry of the alert, which belongs to `all`. The event has the topic in which it was recorded. */
 const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *all, const struct kap_event *ev);
-/* Calls `fn` for each alert node with a critical level whose task is edited. It gets the node's entry, and a critical
- * event without tags or fields that stands for all alerts of the node. Both are valid only during the call. */
+/* Returns the event that the entry's task would raise on one side for the past alert `ev`. It borrows from `ev`, but
+ * the caller releases its tags. */
+struct kap_event kap_alert_entry_make_event(const struct kap_alert_entry *entry, enum kap_plan_side side,
+                                            const struct kap_event *ev);
+/* Calls `fn` for each alert node with a critical level whose task is edited, and for each Prometheus rule that gets
+ * another name or other labels. It gets the node's entry, which belongs to `all`, and a critical event without tags or
+ * fields that stands for all alerts of the node. The event is valid only during the call. */
 void kap_alert_entries_each_edited(struct kap_alert_entries *all,
                                    void (*fn)(void *ctx, const struct kap_alert_entry *entry,
                                               const struct kap_event *ev),

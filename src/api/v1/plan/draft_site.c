@@ -3,6 +3,7 @@
 #include "api/v1/plan/draft_site.h"
 
 #include "alerts/state/listing/filter.h"
+#include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "config/definitions/inhibitions.h"
@@ -24,7 +25,12 @@ static json_t *get_changes(const struct kap_draft_site *site, const char *kinds)
 
 static void get_handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
 {
-    kap_topics_get_env(((const struct kap_draft_site *)ctx)->api->topics, type, ret);
+    const struct kap_draft_site *site = ctx;
+    const json_t *disabled = get_changes(site, "disables");
+    kap_topics_get_env(site->api->topics, type, ret);
+    for (size_t i = 0; type->section && i < json_array_size(disabled); i++)
+        if (kap_str_is(kap_json_text(json_array_get(disabled, i)), type->section))
+            ret->nconfigs = 0;
 }
 
 /* Adds or replaces the handler whose key is "TOPIC/ID", or deletes it if `body` is null. */

@@ -3,6 +3,7 @@
  * that cheap, alerts that match the same definitions form a *class*, of which only the first is routed. */
 #include "api/v1/plan/page_effects.h"
 
+#include "alerts/state/lifecycle/evaluators.h"
 #include "alerts/state/topics/predicted_route.h"
 #include "api/v1/plan/alert_entries.h"
 #include "api/v1/plan/past_alerts.h"
@@ -52,6 +53,8 @@ struct class
     const struct kap_alert_entry *entry;
     const struct kap_event **alerts;
     size_t n;
+    /* The first alert as it is raised in each site. The class owns the tags. */
+    struct kap_event raised[KAP_PLAN_SIDES];
     bool depends_on_time;
     /* The numbers of sample times at which the class was routed, and at which it reached somebody before the change. */
     size_t ntimes, nreaching;
@@ -67,7 +70,7 @@ struct plan {
     struct kap_arena *arena;
     /* The keys of this JSON object say what the plan cannot know. */
     json_t *unknown;
-    /* The set of the tasks that have had a critical alert. */
+    /* The set of the tasks that have had a critical alert, or any alert of a Prometheus rule. */
     struct kap_map *tried_tasks;
     /* The other tasks that lose their pages, as an object like the alerts of a group (add_to_group()). */
     json_t *untried_losses;
@@ -124,12 +127,10 @@ static void add_receiver(void *ctx, const struct kap_predicted_receiver *r)
                                   kap_json_tree_str(r->detail)));
 }
 
-/* Returns the query for an alert in one site. It borrows `*ev`, which gets the task that raises it there. */
-static struct kap_route_query make_query(const struct plan *p, const struct kap_entry_side *entry, struct kap_event *ev,
-                                         int64_t wall_ns)
+/* Returns the query for an alert in one site. It borrows `*ev`, which is from kap_alert_entry_make_event(). */
+static struct kap_route_query make_query(const struct plan *p, const struct kap_entry_side *entry,
+                                         const struct kap_event *ev, int64_t wall_ns)
 {
-    if (entry->task.n)
-        ev->task = entry->task;
     return (struct kap_route_query){
         ev, entry->topics, entry->ntopics, wall_ns, .follows_aggregates = true, .assumed_sections = p->configured
     };
@@ -140,8 +141,7 @@ static enum reach route_class(struct plan *p, const struct class *c, enum kap_pl
                               json_t *receivers)
 {
     struct routing routing = { p, p->sites[side], REACHES_NOBODY, receivers };
-    struct kap_event ev = kap_event_borrow(c->alerts[0]);
-    struct kap_route_query query = make_query(p, &c->entry->sides[side], &ev, wall_ns);
+    struct kap_route_query query = make_query(p, &c->entry->sides[side], &c->raised[side], wall_ns);
     query.wants_details = receivers != NULL;
     query.fn = add_receiver;
     query.ctx = &routing;
@@ -158,14 +158,15 @@ static void classify_alert(struct plan *p, const struct kap_event *alert, const 
     bool depends_on_time = false;
     if (entry->sides[KAP_PLAN_BEFORE].ntopics + entry->sides[KAP_PLAN_AFTER].ntopics == 0)
         return;
-    if (alert->level == KAP_LEVEL_CRITICAL)
+    if (alert->level == KAP_LEVEL_CRITICAL || entry->sides[KAP_PLAN_BEFORE].rule)
         kap_map_put(p->tried_tasks, alert->task, p);
-    kap_buf_addc(&key, alert->level == KAP_LEVEL_INFO ? 'i' : 'w');
+    const struct kap_event raised[KAP_PLAN_SIDES] = { kap_alert_entry_make_event(entry, KAP_PLAN_BEFORE, alert),
+                                                      kap_alert_entry_make_event(entry, KAP_PLAN_AFTER, alert) };
+    kap_buf_addc(&key, raised[KAP_PLAN_BEFORE].level == KAP_LEVEL_INFO ? 'i' : 'w');
     if (entry->is_edited)
         kap_buf_add(&key, alert->task);
     for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++) {
-        struct kap_event ev = kap_event_borrow(alert);
-        const struct kap_route_query query = make_query(p, &entry->sides[side], &ev, wall_ns);
+        const struct kap_route_query query = make_query(p, &entry->sides[side], &raised[side], wall_ns);
         kap_buf_addf(&key, "|%s|", entry->sides[side].absence ? entry->sides[side].absence : "");
         depends_on_time |= kap_topics_make_route_key(p->sites[side]->topics, &query, &key);
     }
@@ -173,7 +174,11 @@ static void classify_alert(struct plan *p, const struct kap_event *alert, const 
     if (!c) {
         c = KAP_ARENA_NEW(p->arena, struct class);
         *c = (struct class){ entry, .depends_on_time = depends_on_time };
+        memcpy(c->raised, raised, sizeof raised);
         kap_map_put(p->classes, kap_buf_str(&key), c);
+    } else {
+        kap_tags_unref(raised[KAP_PLAN_BEFORE].tags);
+        kap_tags_unref(raised[KAP_PLAN_AFTER].tags);
     }
     c->alerts = KAP_ARENA_GROW(p->arena, c->alerts, c->n);
     c->alerts[c->n++] = alert;
@@ -236,7 +241,7 @@ static void compare_sites(struct plan *p, struct class *c, int64_t wall_ns)
                      after = route_class(p, c, KAP_PLAN_AFTER, wall_ns, NULL);
     c->ntimes++;
     c->nreaching += before != REACHES_NOBODY;
-    if (after < before && (before == REACHES_PAGER || c->alerts[0]->level > KAP_LEVEL_INFO))
+    if (after < before && (before == REACHES_PAGER || c->raised[KAP_PLAN_BEFORE].level > KAP_LEVEL_INFO))
         record_effect(p, c, KAP_PLAN_BEFORE, before, wall_ns);
     else if (after > before && after == REACHES_PAGER)
         record_effect(p, c, KAP_PLAN_AFTER, after, wall_ns);
@@ -269,6 +274,19 @@ static void add_possibility(void *ctx, const struct kap_predicted_receiver *r)
     found->leads_further |= r->handler->type->internal && !r->is_notified;
 }
 
+/* Adds an alert with only the labels that a Prometheus rule itself sets. It stands for those that have not occurred. */
+static void add_sample_alert(struct plan *p, const struct kap_alert_entry *entry, const struct kap_event *any)
+{
+    struct kap_event *sample = KAP_ARENA_NEW(p->arena, struct kap_event);
+    *sample = kap_event_borrow(any);
+    sample->tags = kap_tags_empty;
+    sample->id = kap_str(kap_arena_printf(p->arena, "any alert of the task %.*s", KAP_STR_ARG(any->task)));
+    const struct kap_event raised = kap_alert_entry_make_event(entry, KAP_PLAN_BEFORE, sample);
+    sample->level = raised.level;
+    kap_tags_unref(raised.tags);
+    classify_alert(p, sample, entry, kap_clock_wall(p->sites[KAP_PLAN_BEFORE]->api->clock));
+}
+
 /* The tags of an alert that has not occurred are unknown. Its page is still lost if the edit takes it away from all
  * handlers that page. */
 static void compare_untried_rule(void *ctx, const struct kap_alert_entry *entry, const struct kap_event *any)
@@ -277,14 +295,19 @@ static void compare_untried_rule(void *ctx, const struct kap_alert_entry *entry,
     struct possibilities sides[KAP_PLAN_SIDES] = { 0 };
     if (kap_map_get(p->tried_tasks, any->task))
         return;
+    if (entry->sides[KAP_PLAN_BEFORE].rule) {
+        add_sample_alert(p, entry, any);
+        return;
+    }
     for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++) {
-        struct kap_event ev = kap_event_borrow(any);
+        const struct kap_event ev = kap_alert_entry_make_event(entry, side, any);
         struct kap_route_query query = make_query(p, &entry->sides[side], &ev,
                                                   kap_clock_wall(p->sites[side]->api->clock));
         query.wants_details = true;
         query.fn = add_possibility;
         query.ctx = &sides[side];
         kap_topics_predict_route(p->sites[side]->topics, &query);
+        kap_tags_unref(ev.tags);
     }
     if (!sides[KAP_PLAN_BEFORE].has_pager || sides[KAP_PLAN_AFTER].has_pager || sides[KAP_PLAN_AFTER].leads_further)
         return;
@@ -316,10 +339,11 @@ static void add_to_group(json_t *groups, const struct class *c, const struct eff
     }
 }
 
-/* Returns a new array of the groups as the API shows them. */
-static json_t *list_groups(json_t *groups)
+/* Appends the groups to `list` as the API shows them. `blocks_apply` says that their alerts lose their last person or
+ * incident service although their rules stay. */
+static void list_groups(json_t *groups, bool blocks_apply, json_t *list)
 {
-    json_t *list = json_array(), *alerts;
+    json_t *alerts;
     const char *message;
     json_object_foreach(groups, message, alerts)
     {
@@ -333,21 +357,20 @@ static json_t *list_groups(json_t *groups)
                                             "level", kap_level_name(level)));
         }
         KAP_AUTO_FREE char *text = kap_asprintf("%zu alert%s would %s", n, n == 1 ? "" : "s", message);
-        json_array_append_new(list, json_pack("{s:o, s:I, s:o}", "message", kap_json_tree_str(kap_str(text)), "count",
-                                              (json_int_t)n, "alerts", named));
+        json_array_append_new(list, json_pack("{s:o, s:I, s:o, s:b}", "message", kap_json_tree_str(kap_str(text)),
+                                              "count", (json_int_t)n, "alerts", named, "blocks-apply", blocks_apply));
     }
-    return list;
 }
 
 static json_t *make_response(const struct plan *p, const struct kap_past_alerts *alerts)
 {
-    json_auto_t *lost = json_object(), *gained = json_object();
-    json_t *unknown = json_array();
+    json_auto_t *blocking = json_object(), *lost = json_object(), *gained = json_object();
+    json_t *unknown = json_array(), *lost_list = json_array(), *gained_list = json_array();
     void *value;
     for (size_t i = 0; kap_map_next(p->classes, &i, NULL, &value);) {
         const struct class *c = value;
         if (c->lost.ntimes)
-            add_to_group(lost, c, &c->lost,
+            add_to_group(c->lost.reach == REACHES_PAGER && !c->entry->is_rule_gone ? blocking : lost, c, &c->lost,
                          c->lost.reach == REACHES_PAGER ? "no longer page" : "no longer notify anybody");
         if (c->gained.ntimes)
             add_to_group(gained, c, &c->gained, "newly page");
@@ -359,13 +382,16 @@ static json_t *make_response(const struct plan *p, const struct kap_past_alerts 
                                 json_true());
     }
     if (json_object_size(p->untried_losses))
-        json_object_set(lost, "no longer page: no handler that pages is on the new route", p->untried_losses);
+        json_object_set(blocking, "no longer page: no handler that pages is on the new route", p->untried_losses);
     if (alerts->is_cut)
         json_object_set_new(p->unknown, "the effect on older alerts, because the history has too many", json_true());
     for (void *it = json_object_iter(p->unknown); it; it = json_object_iter_next(p->unknown, it))
         json_array_append_new(unknown, json_string(json_object_iter_key(it)));
-    json_t *response = json_pack("{s:I, s:o, s:o, s:o}", "examined", (json_int_t)alerts->n, "lost", list_groups(lost),
-                                 "gained", list_groups(gained), "unknown", unknown);
+    list_groups(blocking, true, lost_list);
+    list_groups(lost, false, lost_list);
+    list_groups(gained, false, gained_list);
+    json_t *response = json_pack("{s:I, s:o, s:o, s:o}", "examined", (json_int_t)alerts->n, "lost", lost_list, "gained",
+                                 gained_list, "unknown", unknown);
     kap_json_set_time(response, "since", alerts->since_ns);
     return response;
 }
@@ -377,6 +403,30 @@ static struct kap_strings read_configured_sections(const json_t *changes, struct
     for (size_t i = 0; i < json_array_size(list); i++)
         names[i] = kap_json_text(json_array_get(list, i));
     return (struct kap_strings){ .v = names, .n = json_array_size(list) };
+}
+
+/* Returns a new array with the changed tasks whose open alerts a Prometheus also posts, whatever becomes of them. */
+static json_t *list_tasks_with_posts(const struct kap_api *api, const json_t *changes)
+{
+    struct kap_map *tasks = kap_map_new();
+    json_t *list = json_array();
+    struct kap_str id;
+    if (json_object_size(json_object_get(changes, "tasks")))
+        kap_topics_list_tasks_with_posts(api->topics, tasks);
+    for (size_t i = 0; kap_map_next(tasks, &i, &id, NULL);)
+        if (kap_plan_find_change(changes, "tasks", id))
+            json_array_append_new(list, kap_json_tree_str(id));
+    kap_map_free(tasks);
+    return list;
+}
+
+static void free_classes(struct kap_map *classes)
+{
+    void *c;
+    for (size_t i = 0; kap_map_next(classes, &i, NULL, &c);)
+        for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
+            kap_tags_unref(((struct class *)c)->raised[side].tags);
+    kap_map_free(classes);
 }
 
 json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes, bool is_for_reader)
@@ -397,14 +447,15 @@ json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes, b
     /* A short silence is usually added during an outage, when the comparison would take longest. */
     for (size_t i = 0; p.sites[KAP_PLAN_AFTER]->is_changed && i < alerts.n; i++)
         classify_alert(&p, &alerts.v[i], kap_alert_entries_find(entries, &alerts.v[i]), kap_clock_wall(api->clock));
-    compare_at_sample_times(&p, first_ns);
     kap_alert_entries_each_edited(entries, compare_untried_rule, &p);
+    compare_at_sample_times(&p, first_ns);
     json_t *response = make_response(&p, &alerts);
+    json_object_set_new(response, "also-posted", list_tasks_with_posts(api, changes));
+    free_classes(p.classes);
     kap_alert_entries_free(entries);
     for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
         kap_draft_site_free(p.sites[side]);
     kap_past_alerts_done(&alerts);
-    kap_map_free(p.classes);
     kap_map_free(p.tried_tasks);
     json_decref(p.untried_losses);
     json_decref(p.unknown);

@@ -5,7 +5,8 @@
  * The *changes* are definitions by kind and ID, in the format that the API takes. Null deletes a definition.
  *     {"handlers": {"ops/page": {..}, "ops/old": null}, "tasks": {..}, "templates": {..}, "people": {..},
  *      "schedules": {..}, "inhibitions": {..}, "silences": {..}, "heartbeats": {..}, "configures": ["slack"]}
- * The sections of the configuration in "configures" are about to change, so their services are assumed to work.
+ * The sections of the configuration in "configures" are about to change, so their services are assumed to work. Those
+ * in "disables" are switched off.
  *
  * Threads: any but the control loop. */
 #ifndef KAP_API_V1_PLAN_PAGE_EFFECTS_H
