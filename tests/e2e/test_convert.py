@@ -265,7 +265,7 @@ class Pages(Converting):
 
     def move_in(self, *args):
         self.convert(make_site(*args))
-        self.member.client('kapacitor', 'apply', '-prune', '-secrets', self.site)
+        self.member.client('kapacitor', 'apply', '-prune', self.site)
 
     def post(self, name, **labels):
         call(self.member.url + '/api/v2/alerts', [{'labels': {'alertname': name, **labels}}])

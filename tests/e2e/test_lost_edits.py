@@ -127,14 +127,14 @@ class Edits(unittest.TestCase):
                     {'kind': 'post', 'options': {'url': 'https://hooks.example.org/third-secret?key=fourth-secret'}}]
         self.server.post('/oncall/people', {'id': 'ann', 'names': ['Ann Miller'], 'contacts': contacts})
         self.server.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}], 'repeat': '30m'})
-        plan = self.run_client('apply', '-plan', self.folder)
+        plan = self.run_client('apply', '-plan', '-overwrite', self.folder)
         self.assertRegex(plan, r'~ person ann\n +contact 1: .*new@example.org.* -> .*ann@example.org.*\n'
                                r' +contact 2: .*\(secret\).* -> .*\(new secret\).*\n +contact 3: .*post.* -> \(none\)\n +names: \["Ann Miller"\] -> \(none\)\n')
         self.assertRegex(plan, r'~ schedule db\n +repeat: "30m" -> \(none\)\n')
         self.assertNotIn('-secret', plan)
         write_files(self.folder, {'address': 'fifth-secret@example.org', 'people/ann.yaml': 'contacts: [{kind: smtp, options: {to: [{secret-file: %s}]}}]'
                                   % (self.folder / 'address')})
-        plan = self.run_client('apply', '-plan', self.folder)
+        plan = self.run_client('apply', '-plan', '-overwrite', self.folder)
         self.assertIn('contact 1: (secret)\n', plan)
         self.assertNotIn('example.org', plan)
 

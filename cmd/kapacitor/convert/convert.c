@@ -6,10 +6,14 @@
  * reported. The report's "remarks" are notes and "losses", which are settings that could not be converted. */
 #include "convert/convert.h"
 
+#include "alerts/state/events/event.h"
 #include "base/encoding/yaml.h"
 #include "base/system/files.h"
+#include "cluster/alerts/alerts.h"
 #include "commands.h"
 #include "config/definitions/references.h"
+#include "convert/convert_in_memory.h"
+#include "definitions/file_errors.h"
 #include "definitions/secrets.h"
 
 #include <dirent.h>
@@ -202,18 +206,27 @@ static int compare_remarks(const void *a, const void *b)
     return x->line != y->line ? (x->line > y->line) - (x->line < y->line) : strcmp(x->text, y->text);
 }
 
-/* Prints the remarks in order of their lines, and returns the exit code, which is KAP_EXIT_FAILED if there are losses.
- * Duplicates are skipped; they arise because a receiver is converted once for each of its routes. */
+/* Sorts the remarks by their lines, and removes duplicates. These arise because a receiver is converted once for each
+ * of its routes. */
+static void sort_remarks(struct conversion *cv)
+{
+    size_t n = 0;
+    if (cv->nremarks)
+        qsort(cv->remarks, cv->nremarks, sizeof *cv->remarks, compare_remarks);
+    for (size_t i = 0; i < cv->nremarks; i++)
+        if (n == 0 || compare_remarks(&cv->remarks[n - 1], &cv->remarks[i]) != 0)
+            cv->remarks[n++] = cv->remarks[i];
+    cv->nremarks = n;
+}
+
+/* Prints the remarks, and returns the exit code, which is KAP_EXIT_FAILED if there are losses. */
 static int print_report(struct conversion *cv, const char *dir)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     size_t losses = 0;
-    if (cv->nremarks)
-        qsort(cv->remarks, cv->nremarks, sizeof *cv->remarks, compare_remarks);
+    sort_remarks(cv);
     for (size_t i = 0; i < cv->nremarks; i++) {
         const struct remark *r = &cv->remarks[i];
-        if (i && compare_remarks(r - 1, r) == 0)
-            continue;
         losses += r->is_loss;
         kap_buf_addf(&out, "%s %s:%zu %s\n", r->is_loss ? "!" : "note:", cv->path, r->line, r->text);
     }
@@ -221,6 +234,20 @@ static int print_report(struct conversion *cv, const char *dir)
                  losses);
     const int code = kap_command_print(&out);
     return losses ? KAP_EXIT_FAILED : code;
+}
+
+static struct conversion make_conversion(const char *path, struct kap_arena *arena)
+{
+    return (struct conversion){ path,
+                                arena,
+                                .receivers = kap_map_new(),
+                                .intervals = kap_map_new(),
+                                .defines = json_object(),
+                                .files = json_object(),
+                                .earlier = kap_map_new(),
+                                .handlers_by_path = kap_map_new(),
+                                .secret_files = json_object(),
+                                .id_numbers = json_object() };
 }
 
 static void release_conversion(struct conversion *cv)
@@ -242,6 +269,51 @@ static void release_conversion(struct conversion *cv)
     kap_map_free(cv->receivers);
 }
 
+bool convert_has_written_to(const char *dir)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct conversion cv = make_conversion("", arena);
+    read_earlier_files(&cv, dir, "handlers");
+    const bool has_files = kap_map_len(cv.earlier) > 0;
+    release_conversion(&cv);
+    return has_files;
+}
+
+enum kap_status convert_in_memory(const char *path, const json_t *present, json_t **ret_files, json_t *losses,
+                                  struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct conversion cv = make_conversion(path, arena);
+    cv.is_in_memory = true;
+    for (size_t i = 0; i < json_array_size(present); i++) {
+        json_t *handler = json_array_get(present, i);
+        const char *topic = kap_json_get_cstr(handler, "topic");
+        const struct kap_str name = kap_str(
+            kap_arena_printf(arena, "handlers/%s.yaml", kap_json_get_cstr(handler, "id")));
+        if ((strcmp(topic, KAP_POSTED_TOPIC) != 0 && strcmp(topic, KAP_TASK_ALERTS_TOPIC) != 0) ||
+            kap_map_get(cv.earlier, name))
+            continue;
+        struct earlier_file *file = KAP_ARENA_NEW(arena, struct earlier_file);
+        file->tree = json_incref(handler);
+        (void)kap_map_put(cv.earlier, name, file);
+    }
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    (void)kap_program_read_file(path, &text, err); /* The conversion reports a failure. */
+    const enum kap_status st = convert_file(&cv);
+    sort_remarks(&cv);
+    for (size_t i = 0; st == KAP_OK && i < cv.nremarks; i++)
+        if (cv.remarks[i].is_loss && !file_errors_is_accepted(kap_buf_str(&text), cv.remarks[i].line))
+            json_array_append_new(losses, json_pack("{s:s, s:s}", "place",
+                                                    kap_arena_printf(arena, "%s:%zu", path, cv.remarks[i].line),
+                                                    "message", cv.remarks[i].text));
+    if (st == KAP_OK)
+        *ret_files = json_incref(cv.files);
+    else
+        *err = cv.error;
+    release_conversion(&cv);
+    return st;
+}
+
 static int run_convert(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
@@ -250,16 +322,7 @@ static int run_convert(struct kap_client *c, const struct kap_command *self, cha
     if (n != 2 || !*args[1])
         return kap_command_usage_error("Must provide a file and a directory.");
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct conversion cv = { args[0],
-                             arena,
-                             .receivers = kap_map_new(),
-                             .intervals = kap_map_new(),
-                             .defines = json_object(),
-                             .files = json_object(),
-                             .earlier = kap_map_new(),
-                             .handlers_by_path = kap_map_new(),
-                             .secret_files = json_object(),
-                             .id_numbers = json_object() };
+    struct conversion cv = make_conversion(args[0], arena);
     int code = KAP_EXIT_USAGE;
     for (size_t i = 0; i < KAP_COUNT(folders); i++)
         read_earlier_files(&cv, args[1], folders[i]);

@@ -60,7 +60,7 @@ struct planned_handler {
     json_t *tree;
     /* The configuration section with its account. It is NULL or empty if the handler needs none. */
     json_t *section;
-    /* Its service (convert_services.h), or NULL for a `publish` handler. */
+    /* Its service (convert_services.h), or NULL for a `publish` or `oncall` handler. */
     const struct service *service;
     /* Its destination, or else its receiver. */
     const struct node *node;
@@ -104,6 +104,9 @@ struct conversion {
     json_t *id_numbers;
     struct remark *remarks;
     size_t nremarks;
+    /* No files are written (convert_in_memory.h). Secrets are not read, so a stand-in takes the place of each, and
+     * `earlier` has the server's handlers. Their options are ignored, because not every user may see them. */
+    bool is_in_memory;
     /* The current part is only validated, and yields no files and no remarks. */
     bool is_dry_run;
     /* The first error. Its status is KAP_OK while there is none. */

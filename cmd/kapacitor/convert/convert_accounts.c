@@ -58,7 +58,7 @@ static bool may_keep_workspace(struct conversion *cv, const struct planned_handl
 }
 
 /* Adds the handler's workspace if it is its turn. `names` maps accounts to their workspaces, so that equal ones share
- * a workspace. */
+ * a workspace. In memory only those of one receiver do, because no earlier files keep the names from shifting. */
 static void add_workspace(struct conversion *cv, const struct planned_handler *h, enum round round, json_t *names)
 {
     json_object_set_new(h->section, "default", json_false());
@@ -66,7 +66,7 @@ static void add_workspace(struct conversion *cv, const struct planned_handler *h
         return;
     KAP_AUTO_FREE char *content = json_dumps(h->section, JSON_SORT_KEYS);
     const char *folder = kap_arena_printf(cv->arena, "config/%s@", get_kind(h));
-    const char *account = kap_arena_printf(cv->arena, "%s%s", folder, content);
+    const char *account = kap_arena_printf(cv->arena, "%s%s%s", folder, content, cv->is_in_memory ? h->receiver : "");
     const char *name = round == REST ? kap_json_get_cstr(names, account) : get_workspace_name(h->former);
     /* The name "default" is avoided, because handlers that name no workspace would use that one. */
     if (!*name)
@@ -176,14 +176,14 @@ void convert_accounts(struct conversion *cv)
 /* --- Secrets in files --- */
 
 /* Replaces each value of the object that was read from a file. The key is checked too, because another value, such as
- * a user's name, may happen to equal a secret. */
+ * a user's name, may happen to equal a secret. That cannot happen with a stand-in. */
 static void insert_references(const struct conversion *cv, json_t *object)
 {
     static const char *const endings[] = { "url", "key", "token", "password", "chat-id" };
     for (void *it = json_object_iter(object); it; it = json_object_iter_next(object, it)) {
         json_t *path = json_object_get(cv->secret_files, kap_json_text(json_object_iter_value(it)).p);
         for (size_t i = 0; path && i < KAP_COUNT(endings); i++)
-            if (kap_str_has_suffix(kap_str(json_object_iter_key(it)), kap_str(endings[i])))
+            if (cv->is_in_memory || kap_str_has_suffix(kap_str(json_object_iter_key(it)), kap_str(endings[i])))
                 json_object_iter_set_new(object, it, json_pack("{s:O}", KAP_REFERENCE_FILE, path));
     }
 }

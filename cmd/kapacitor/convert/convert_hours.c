@@ -99,6 +99,18 @@ static void take_week(struct conversion *cv, struct node *part, struct week *ret
     }
 }
 
+/* Returns true if the list under "days_of_month" or "months" has a range with all of them. */
+static bool has_whole_range(const struct node *list)
+{
+    static const char *const days[] = { "1:31", "1:-1", NULL }, *const months[] = { "1:12", "january:december", NULL };
+    const char *const *whole = strcmp(list->key, "months") == 0 ? months : days;
+    for (; *whole && strcmp(list->key, "years") != 0; whole++)
+        for (const struct node *n = list->first; n; n = n->next)
+            if (strcasecmp(n->text, *whole) == 0)
+                return true;
+    return false;
+}
+
 /* Reports a loss for each restriction of the part to days of the month, months or years. Returns true if there is
  * any. */
 static bool report_dates(struct conversion *cv, struct node *part, bool mutes)
@@ -108,11 +120,12 @@ static bool report_dates(struct conversion *cv, struct node *part, bool mutes)
     for (size_t i = 0; i < KAP_COUNT(keys); i++) {
         struct node *n = node_take(cv, part, keys[i], NODE_LIST);
         node_use_all(n);
-        if (n)
-            convert_report_loss(cv, n, "hours have no dates; %s",
-                                mutes ? "this interval mutes nothing, so use a silence"
-                                      : "its routes are active on all dates");
-        has_dates |= n != NULL;
+        if (!n || has_whole_range(n))
+            continue;
+        convert_report_loss(cv, n, "hours have no dates; %s",
+                            mutes ? "this interval mutes nothing, so use a silence"
+                                  : "its routes are active on all dates");
+        has_dates = true;
     }
     return has_dates;
 }

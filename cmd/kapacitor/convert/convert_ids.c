@@ -10,7 +10,7 @@
 #include <ctype.h>
 
 /* What a signature includes beside the topic, the receiver and the kind. */
-enum trait { ROUTE = 1, ADDRESS = 2, SETTINGS = 4 };
+enum trait { ROUTE = 1, ADDRESS = 2, SETTINGS = 4, MATCH = 8 };
 
 /* A handler of the earlier conversion. */
 struct candidate {
@@ -112,6 +112,8 @@ static struct kap_str make_signature(struct conversion *cv, const struct candida
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_buf_add(&text, name_route(cv, c->id, traits & ROUTE ? c->route_key : ""));
     add_members(&text, c->tree, always);
+    if (traits & MATCH)
+        kap_buf_addf(&text, "\n%s", kap_json_get_cstr(c->tree, "match"));
     if (traits & SETTINGS)
         add_members(&text, c->tree, settings);
     if (traits & ADDRESS) {
@@ -156,18 +158,52 @@ static void add_handler_file(struct conversion *cv, struct planned_handler *h, c
     (void)kap_map_put(cv->handlers_by_path, kap_str(kap_arena_printf(cv->arena, "handlers/%s.yaml", id)), h);
 }
 
+/* Gives handlers that differ only in their options their IDs in ascending order. The next conversion in memory cannot
+ * tell them apart, and pairs them in that order. */
+static void sort_ids_of_twins(struct conversion *cv, const char **ids)
+{
+    struct kap_map *last_by_signature = kap_map_new();
+    struct planned_handler **previous = KAP_ARENA_ARRAY(cv->arena, struct planned_handler *, cv->nhandlers + 1);
+    for (size_t i = 0; i < cv->nhandlers; i++) {
+        struct planned_handler *h = &cv->handlers[i];
+        previous[i] = kap_map_put(last_by_signature,
+                                  make_signature(cv, &(struct candidate){ h->tree, h->name }, NULL, MATCH), h);
+        for (size_t at = i; previous[at] && strverscmp(ids[previous[at] - cv->handlers], ids[at]) > 0;) {
+            const size_t before = (size_t)(previous[at] - cv->handlers);
+            const char *id = ids[at];
+            ids[at] = ids[before];
+            ids[before] = id;
+            at = before;
+        }
+    }
+    kap_map_free(last_by_signature);
+}
+
+/* Adds the file of a handler without its content, so that convert_make_id() does not return the ID. Returns the ID. */
+static const char *reserve_id(struct conversion *cv, const char *id)
+{
+    convert_add_file(cv, "handlers/", id, json_null());
+    return id;
+}
+
 void convert_name_handlers(struct conversion *cv)
 {
     /* The last two rounds are for a destination with a new address, and for a route with edited matchers. */
     static const unsigned rounds[] = { ROUTE | ADDRESS | SETTINGS, ROUTE | ADDRESS, ROUTE, ADDRESS };
+    static const unsigned rounds_in_memory[] = { MATCH, ROUTE, 0 };
+    const char **ids = KAP_ARENA_ARRAY(cv->arena, const char *, cv->nhandlers + 1);
     size_t n;
     struct candidate *candidates = list_candidates(cv, &n);
-    for (size_t i = 0; i < KAP_COUNT(rounds); i++)
-        pair_handlers(cv, candidates, n, rounds[i]);
+    for (size_t i = 0; i < (cv->is_in_memory ? KAP_COUNT(rounds_in_memory) : KAP_COUNT(rounds)); i++)
+        pair_handlers(cv, candidates, n, cv->is_in_memory ? rounds_in_memory[i] : rounds[i]);
     for (size_t i = 0; i < cv->nhandlers; i++)
         if (cv->handlers[i].former)
-            add_handler_file(cv, &cv->handlers[i], kap_json_get_cstr(cv->handlers[i].former, "id"));
+            ids[i] = reserve_id(cv, kap_json_get_cstr(cv->handlers[i].former, "id"));
     for (size_t i = 0; i < cv->nhandlers; i++)
         if (!cv->handlers[i].former)
-            add_handler_file(cv, &cv->handlers[i], convert_make_id(cv, "handlers/", cv->handlers[i].name));
+            ids[i] = reserve_id(cv, convert_make_id(cv, "handlers/", cv->handlers[i].name));
+    if (cv->is_in_memory)
+        sort_ids_of_twins(cv, ids);
+    for (size_t i = 0; i < cv->nhandlers; i++)
+        add_handler_file(cv, &cv->handlers[i], ids[i]);
 }

@@ -305,11 +305,37 @@ static const struct service *find_service(const char *list)
     return s->list_key ? s : NULL;
 }
 
+/* Plans an `oncall` handler if the receiver's name is "schedule:NAME", which Alertmanager accepts like any other.
+ * Returns whether it has. The schedule decides about repetitions, so only the hours of the route apply. */
+static bool plan_paging(struct conversion *cv, struct node *receiver, const char *name, const struct route_info *route)
+{
+    static const char prefix[] = "schedule:";
+    if (!kap_str_has_prefix(kap_str(name), kap_str(prefix)) || cv->is_dry_run)
+        return false;
+    const char *id = make_name(cv, name, route);
+    json_t *tree = json_pack("{s:s, s:s, s:s, s:s*, s:O*, s:O*, s:{s:s}}", "topic", get_topic(route), "id", id, "kind",
+                             "oncall", "match", *route->match ? route->match : NULL, "hours",
+                             json_object_get(route->settings, "hours"), "zone",
+                             json_object_get(route->settings, "zone"), "options", "schedule", name + strlen(prefix));
+    plan_handler(cv, &(struct planned_handler){ tree, NULL, NULL, receiver, name, id, route->key });
+    return true;
+}
+
+/* Returns why a destination, or a whole list of them, gets no handler. */
+static const char *explain_lost_destination(const struct node *n)
+{
+    if (n->kind != NODE_LIST)
+        return "no handler is written";
+    return strcmp(n->key, "rocketchat_configs") == 0
+               ? "the handler rocketchat needs an incoming webhook in place of a token, so write it yourself"
+               : "no such handler";
+}
+
 void convert_receiver(struct conversion *cv, struct node *receiver, const struct route_info *route)
 {
     const char *name = node_take_text(cv, receiver, "name");
     const struct node **lost = NULL;
-    size_t nlost = 0, nhandlers = 0;
+    size_t nlost = 0, nhandlers = plan_paging(cv, receiver, name, route);
     receiver->is_unreached = cv->is_dry_run;
     for (struct node *list = receiver->first; list; list = list->next) {
         const struct service *s = find_service(list->key);
@@ -327,9 +353,7 @@ void convert_receiver(struct conversion *cv, struct node *receiver, const struct
         }
     }
     for (size_t i = 0; i < nlost && !route->is_for_problems; i++)
-        convert_report_loss(cv, lost[i], "%s; %s would reach %s",
-                            lost[i]->kind == NODE_LIST ? "no such handler" : "no handler is written",
-                            route->description,
+        convert_report_loss(cv, lost[i], "%s; %s would reach %s", explain_lost_destination(lost[i]), route->description,
                             nhandlers ? "only the receiver's other destinations" : "nobody by this route");
     if (nhandlers || cv->is_dry_run)
         return;

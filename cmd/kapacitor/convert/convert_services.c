@@ -136,7 +136,11 @@ static void add_authorization(struct destination *d, json_t *headers)
     } else if (*token) {
         kap_buf_addf(&value, "%s %s", *type ? type : "Bearer", token);
     }
-    if (value.n && is_from_file)
+    if (value.n && d->cv->is_in_memory && (is_from_file || json_object_get(d->cv->secret_files, username)))
+        convert_report_error(d->cv, d->node,
+                             "a file can have a Bearer token, or the password of a username, but no other part of a "
+                             "login, unless you use kapacitor convert");
+    else if (value.n && is_from_file)
         convert_note(d->cv, d->node, "the secret is only a part of a header, so it is copied from its file");
     if (value.n)
         set_text(headers, "Authorization", value.p);
@@ -318,14 +322,30 @@ static void convert_plain_text(struct destination *d)
         json_object_set_new(d->to[TO_HANDLER], "text", convert_plain_to_html(d->cv, plain));
 }
 
-static void convert_mail(struct destination *d)
+static bool is_fixed_address(const struct node *n)
 {
-    const struct node *from = node_find(d->node, "from");
-    json_object_set_new(d->to[TO_OPTIONS], "to", json_pack("[O]", json_object_get(d->to[TO_OPTIONS], "to")));
-    if (from && (!strchr(from->text, '@') || strstr(from->text, "{{"))) {
+    return n && strchr(n->text, '@') && !strstr(n->text, "{{");
+}
+
+/* Replaces a sender that is no fixed address by the global one. The destination gets no handler if there is none. */
+static void convert_mail_sender(struct destination *d)
+{
+    const struct node *from = node_find(d->node, "from"), *global = node_find(d->cv->global, "smtp_from");
+    if (!from || is_fixed_address(from))
+        return;
+    if (is_fixed_address(global)) {
+        convert_report_loss(d->cv, from, "the sender must be one fixed address; mails come from smtp_from");
+        set_text(d->to[TO_SECTION], "from", global->text);
+    } else {
         convert_report_loss(d->cv, from, "the sender must be one fixed address");
         d->is_incomplete = true;
     }
+}
+
+static void convert_mail(struct destination *d)
+{
+    json_object_set_new(d->to[TO_OPTIONS], "to", json_pack("[O]", json_object_get(d->to[TO_OPTIONS], "to")));
+    convert_mail_sender(d);
     convert_mail_server(d);
     convert_mail_headers(d);
     convert_plain_text(d);
@@ -461,6 +481,17 @@ static const struct key_mapping opsgenie_keys[] = {
     { 0 },
 };
 
+/* Adds each of the teams in a list such as "db, web". */
+static void add_opsgenie_teams(struct destination *d, const char *list)
+{
+    for (const char *at = list; *at; at += *at == ',') {
+        const struct kap_str name = kap_str_trim(kap_strn(at, strcspn(at, ",")));
+        if (name.n)
+            append_item(d->to[TO_OPTIONS], "teams-list", json_stringn(name.p, name.n));
+        at += strcspn(at, ",");
+    }
+}
+
 /* Makes recoveries close the OpsGenie alert, and converts the responders that are teams or users. */
 static void convert_opsgenie(struct destination *d)
 {
@@ -471,13 +502,18 @@ static void convert_opsgenie(struct destination *d)
     for (struct node *n = node_take_first(d->cv, d->node, "responders", NODE_LIST); n; n = n->next) {
         const char *type = node_take_text(d->cv, node_use(d->cv, n, NODE_MAP), "type");
         const bool is_team = strcasecmp(type, "team") == 0;
-        const struct node *name = node_take(d->cv, n, is_team ? "name" : "username", NODE_TEXT);
-        if (name && (is_team || strcasecmp(type, "user") == 0)) {
+        const bool is_list = strcasecmp(type, "teams") == 0;
+        const struct node *name = node_take(d->cv, n, is_team || is_list ? "name" : "username", NODE_TEXT);
+        if (!name && !is_list) /* The handler recognizes an ID by its form. */
+            name = node_take(d->cv, n, "id", NODE_TEXT);
+        if (name && is_list && !strstr(name->text, "{{")) {
+            add_opsgenie_teams(d, name->text);
+        } else if (name && (is_team || strcasecmp(type, "user") == 0)) {
             append_item(d->to[TO_OPTIONS], is_team ? "teams-list" : "recipients-list",
                         convert_text(d->cv, name, name->text, false));
         } else {
             convert_report_loss(d->cv, n,
-                                "only a team by name or a user by username is converted; this one is not notified");
+                                "only a team, a user or a fixed list of teams is converted; this one is not notified");
             node_use_all(n);
         }
     }

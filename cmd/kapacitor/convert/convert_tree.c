@@ -423,6 +423,21 @@ static const char *read_named_file(struct conversion *cv, const struct node *pat
     return NULL;
 }
 
+/* Returns a stand-in for the secret in the file that the node names, which passes for a URL too. It notes the path for
+ * the reference that replaces it, although the file may be missing on this machine. */
+static const char *make_stand_in(struct conversion *cv, const struct node *path)
+{
+    json_auto_t *found = convert_find_files(cv, path);
+    const char *first = json_string_value(json_array_get(found, 0));
+    const char *text = kap_arena_printf(cv->arena, "https://secret.invalid/%016llx",
+                                        (unsigned long long)kap_str_hash(kap_str(path->text)));
+    if (first)
+        note_secret_file(cv, kap_str(text), first);
+    else
+        json_object_set_new(cv->secret_files, text, json_string(path->text));
+    return text;
+}
+
 const char *node_take_secret(struct conversion *cv, struct node *map, const char *key)
 {
     const char *text = node_take_text(cv, map, key);
@@ -431,7 +446,7 @@ const char *node_take_secret(struct conversion *cv, struct node *map, const char
         return text;
     if (*text)
         convert_report_error(cv, path, "only one of it and %s can be set", key);
-    return read_named_file(cv, path);
+    return cv->is_in_memory ? make_stand_in(cv, path) : read_named_file(cv, path);
 }
 
 /* --- Output files --- */

@@ -8,14 +8,14 @@
  * "rule" is an alerting rule in a Prometheus rule file, from which a task is generated. A "finding" is an error or
  * warning of the server's validation.
  *
- * apply.h declares the exported functions. apply_report() and apply_report_failure() add a change or a failure to the
- * report, and apply_parse_arguments() parses the flags and the directory argument of a command. */
+ * A definition whose file is unchanged keeps a change on the server (apply_sources.h). Changes by which alerts stop
+ * paging are refused before anything is stored, and the run then continues as a plan. */
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "commands.h"
 #include "config/definitions/silence_files.h"
 #include "definitions/apply.h"
-#include "definitions/file_errors.h"
+#include "definitions/alertmanager_file.h"
 #include "definitions/findings.h"
 #include "definitions/layout.h"
 #include "definitions/rules.h"
@@ -28,33 +28,11 @@
 
 static struct {
     /* `prune` is also set if `prune_all` is. */
-    bool plan, prune, prune_all, secrets, fail_on_lost_pages;
+    bool plan, prune, prune_all, overwrite, allow_lost_pages, markdown;
     const char *note;
 } options;
 
 /* --- Reporting --- */
-
-static const char *const change_names[APPLY_CHANGE_KINDS] = { "added", "changed", "removed", "left" };
-
-void apply_report(struct apply_run *r, enum apply_change change, const char *kind, const char *id,
-                  const char *difference)
-{
-    json_array_append_new(r->changes, json_pack("{s:s, s:s, s:o, s:o}", "change", change_names[change], "kind", kind,
-                                                "id", kap_json_tree_str(kap_str(id)), "difference",
-                                                kap_json_tree_str(kap_str(difference))));
-}
-
-void apply_report_failure(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message)
-{
-    r->failed++;
-    json_array_append_new(r->errors, json_pack("{s:s, s:s, s:s, s:s}", "kind", kind, "id", id, "path", path ? path : "",
-                                               "error", message));
-    KAP_AUTO_FREE char *explained = file_errors_explain(path, message);
-    if (path)
-        fprintf(stderr, "! %s: %s\n", path, explained);
-    else
-        fprintf(stderr, "! %s %s: %s\n", kind, id, explained);
-}
 
 /* Removes the change of a definition from the report. People and schedules are reported before they are validated. */
 static void withdraw_change(struct apply_run *r, struct kap_str kind, struct kap_str id)
@@ -214,16 +192,44 @@ static bool has_expired(const struct definition *d)
     return d->kind == DEFINITION_SILENCE && kap_silence_file_has_expired(d->body);
 }
 
-/* Returns true if the server's definition `on_server` is what the file's definition `d` would create. Otherwise appends
- * the differences to `diff`. */
-static bool is_unchanged(const struct definitions *current, const struct definition *d,
-                         const struct definition *on_server, struct kap_buf *diff)
+/* Returns true if the server's definition `on_server` is what the file's definition `d` would create, as far as the
+ * login may see it. Otherwise appends the differences to `diff`. */
+static bool is_equal(const struct definitions *current, const struct definition *d, const struct definition *on_server,
+                     struct kap_buf *diff)
 {
     const struct definition *tmpl = definitions_find(current, DEFINITION_TEMPLATE,
                                                      kap_json_get_cstr(d->body, "template-id"));
     struct definition whole = *d;
     whole.template_script = tmpl ? json_object_get(tmpl->body, "script") : NULL;
+    json_auto_t *visible = d->is_blind ? secrets_hide_as_from_reader(&whole) : NULL;
+    if (visible)
+        whole.body = visible;
     return secrets_compare_definitions(&whole, on_server, "      ", diff);
+}
+
+/* Returns true if this run leaves the server's definition as it is. Otherwise appends the differences to `diff`. */
+static bool is_unchanged(const struct definitions *current, const struct definition *d,
+                         const struct definition *on_server, struct kap_buf *diff)
+{
+    if (d->is_settled)
+        return true;
+    if (!is_equal(current, d, on_server, diff))
+        return false;
+    if (d->has_hidden_change)
+        kap_buf_adds(diff, APPLY_HIDDEN_DIFFERENCE);
+    return !d->has_hidden_change;
+}
+
+static struct source_history get_history(const struct apply_run *r, const struct definition *d)
+{
+    return sources_get_history(&r->sources, definition_names[d->kind].folder, d->id);
+}
+
+/* Returns true if the server's definition was applied from a directory with the same owner as this one. One that was
+ * never applied from a file has no owner. */
+static bool is_own(const struct apply_run *r, const struct definition *d)
+{
+    return strcmp(get_history(r, d).owner, r->sources.owner) == 0;
 }
 
 /* Returns false if a handler file is broken. The ID of a handler is inside its file, not in the file's name, so any
@@ -249,7 +255,7 @@ static bool is_kind_complete(const struct definitions *wanted, enum definition_k
 /* Returns a new array with the IDs of the template's tasks that this run replaces or removes anyway. The update of the
  * template must skip them, because their present vars may not fit its new script. */
 static json_t *list_changing_tasks(const struct definitions *wanted, const struct definitions *current,
-                                   const char *template_id)
+                                   const char *template_id, const struct apply_run *r)
 {
     json_t *ids = json_array();
     const bool prunes = options.prune && is_kind_complete(wanted, DEFINITION_TASK) && is_pruning_safe(wanted);
@@ -259,7 +265,7 @@ static json_t *list_changing_tasks(const struct definitions *wanted, const struc
         if (task->kind != DEFINITION_TASK || !kap_str_is(kap_json_get_str(task->body, "template-id"), template_id))
             continue;
         const struct definition *file = definitions_find(wanted, DEFINITION_TASK, task->id);
-        if (file ? !file->error && !is_unchanged(current, file, task, &ignored) : prunes)
+        if (file ? !file->error && !is_unchanged(current, file, task, &ignored) : prunes && is_own(r, task))
             json_array_append_new(ids, json_string(task->id));
     }
     return ids;
@@ -318,13 +324,13 @@ static void store_definition(struct kap_client *c, const struct definitions *wan
     const struct definition *on_server = definitions_find(current, d->kind, d->id);
     KAP_AUTO_FREE char *file = r->task_files && d->kind == DEFINITION_TASK ? kap_task_file_shorten_path(d->path) : NULL;
     outcome->differs = !on_server || !is_unchanged(current, d, on_server, &outcome->diff);
-    if (!outcome->differs && file && !kap_str_is(kap_json_get_str(r->task_files, d->id), file))
+    if (!outcome->differs && !d->is_settled && file && !kap_str_is(kap_json_get_str(r->task_files, d->id), file))
         store_task_file(c, d, file);
     if (!outcome->differs || options.plan)
         return;
     json_t *extra = json_pack("{s:s*}", "file", file);
     if (on_server && d->kind == DEFINITION_TEMPLATE)
-        json_object_set_new(extra, "except-tasks", list_changing_tasks(wanted, current, d->id));
+        json_object_set_new(extra, "except-tasks", list_changing_tasks(wanted, current, d->id, r));
     if (on_server && d->kind == DEFINITION_HANDLER)
         definition_apply_handler_defaults(d->body, on_server->body);
     const enum kap_status st = put_definition(c, d, on_server != NULL, extra, &err);
@@ -382,6 +388,25 @@ static struct outcome *store_kind(struct kap_client *c, const struct definitions
     return outcomes;
 }
 
+/* Reports a definition that has neither failed nor been blocked. */
+static void report_outcome(const struct definitions *current, const struct definition *d, struct outcome *outcome,
+                           struct apply_run *r)
+{
+    const struct definition *on_server = definitions_find(current, d->kind, d->id);
+    const struct definition_names *names = &definition_names[d->kind];
+    const struct source_history history = get_history(r, d);
+    if (on_server && history.keeps_edit &&
+        (!is_equal(current, d, on_server, &outcome->diff) || (d->is_blind && secrets_has_hidden_parts(d)))) {
+        apply_report_edit(r, names->singular, d->id, &history, kap_buf_str(&outcome->diff).p);
+        return;
+    }
+    if (outcome->differs)
+        apply_report_update(r, !on_server, names->singular, d->id, &history, kap_buf_str(&outcome->diff).p);
+    r->unchanged += !outcome->differs;
+    r->uncompared += !outcome->differs && d->is_blind && !history.is_recorded && secrets_has_hidden_parts(d);
+    sources_confirm(&r->sources, names->folder, d->id);
+}
+
 /* Reports and frees the outcomes of one kind. If a definition has failed, those of the same file that were stored are
  * undone, so that the next run finds the same differences. Returns true if the server was changed. */
 static bool finish_kind(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
@@ -395,10 +420,10 @@ static bool finish_kind(struct kap_client *c, const struct definitions *wanted, 
         const char *error = d->error ? d->error : outcomes[i].refusal;
         if (error)
             report_script_failure(r, d, error);
-        else if (d->is_blocked || !outcomes[i].differs)
+        else if (d->is_blocked)
             r->unchanged += on_server != NULL;
         else
-            report_change(r, on_server ? APPLY_CHANGED : APPLY_ADDED, d, kap_buf_str(&outcomes[i].diff).p);
+            report_outcome(current, d, &outcomes[i], r);
         if ((error || d->is_blocked) && outcomes[i].is_stored)
             undo_definition(c, d, on_server, r);
         has_changed |= outcomes[i].is_stored;
@@ -465,17 +490,6 @@ static void apply_silences(struct kap_client *c, const struct definitions *wante
     }
 }
 
-bool apply_has_failed(const struct apply_run *r, const struct definition *d)
-{
-    for (size_t i = 0; i < json_array_size(r->errors); i++) {
-        const json_t *error = json_array_get(r->errors, i);
-        if (kap_str_is(kap_json_get_str(error, "kind"), definition_names[d->kind].singular) &&
-            kap_str_is(kap_json_get_str(error, "id"), d->id))
-            return true;
-    }
-    return false;
-}
-
 /* Returns true if the server's handler or rule `d` may have been renamed to one that was not stored, because another
  * definition in the same file has failed. Pruning `d` would then leave neither of the two. */
 static bool has_blocked_successor(const struct definitions *wanted, const struct definitions *current,
@@ -516,7 +530,8 @@ static const struct definition *find_template_user(const struct definitions *wan
 static bool refuse_used_template(const struct definitions *wanted, const struct definitions *current,
                                  const struct definition *d, struct apply_run *r)
 {
-    if (!options.prune_all || d->kind != DEFINITION_TEMPLATE || definitions_find(wanted, d->kind, d->id))
+    if (!options.prune_all || d->kind != DEFINITION_TEMPLATE || definitions_find(wanted, d->kind, d->id) ||
+        !is_own(r, d))
         return false;
     const struct definition *user = find_template_user(wanted, current, d->id, r);
     if (!user)
@@ -528,10 +543,10 @@ static bool refuse_used_template(const struct definitions *wanted, const struct 
 }
 
 /* Returns true if the directory lacks the server's definition `d`. It is not known to if a broken rule file or handler
- * file may define it. */
+ * file may define it. A definition of another owner is never missing. */
 static bool is_missing(const struct definitions *wanted, const struct definition *d, const struct apply_run *r)
 {
-    return !definitions_find(wanted, d->kind, d->id) && !apply_has_failed(r, d) &&
+    return !definitions_find(wanted, d->kind, d->id) && is_own(r, d) && !apply_has_failed(r, d) &&
            !(rules_is_generated_task(d) && rules_have_error(wanted)) &&
            !(d->kind == DEFINITION_HANDLER && r->has_broken_handler_file);
 }
@@ -543,15 +558,25 @@ static bool is_prunable(const struct definitions *wanted, const struct definitio
                                                             : is_kind_complete(wanted, d->kind);
 }
 
-/* Handles the server's definition `d` if the directory lacks it. Removes it if `prune` is set and all files of its kind
- * were read, and otherwise reports that it is kept. */
+/* Returns true if this run removes the server's definition `d`, which the directory lacks. What was removed from
+ * alertmanager.yml needs no -prune, because the handler of a former route would go on sending its alerts. But it
+ * stays if that file fails, because the other routes then do not take over its alerts. */
+static bool is_due_for_removal(const struct definitions *wanted, const struct definition *d, const struct apply_run *r)
+{
+    if (wanted->alertmanager.path && strcmp(get_history(r, d).file, ALERTMANAGER_FILE) == 0)
+        return !alertmanager_file_has_failed(wanted);
+    return options.prune && is_prunable(wanted, d);
+}
+
+/* Handles the server's definition `d` if the directory lacks it. Removes it if that is due and `is_safe`, and otherwise
+ * reports that it is kept. */
 static void apply_missing(struct kap_client *c, const struct definitions *wanted, const struct definition *d,
-                          bool prune, struct apply_run *r)
+                          bool is_safe, struct apply_run *r)
 {
     struct kap_error err;
     if (!is_missing(wanted, d, r))
         return;
-    if (!prune || !is_prunable(wanted, d))
+    if (!is_safe || !is_due_for_removal(wanted, d, r))
         report_change(r, APPLY_KEPT, d, "");
     else if (!options.plan && delete_definition(c, d, &err) != KAP_OK)
         report_failure(r, d, err.msg);
@@ -562,14 +587,14 @@ static void apply_missing(struct kap_client *c, const struct definitions *wanted
 /* Calls apply_missing() for the server's people or schedules. Does nothing if the directory has no folder for that
  * kind, because many teams keep only their tasks in files. */
 static void apply_missing_on_call(struct kap_client *c, const struct definitions *wanted, enum definition_kind kind,
-                                  bool prune, struct apply_run *r)
+                                  bool is_safe, struct apply_run *r)
 {
     struct definitions current = { 0 };
     struct kap_error err;
     if (wanted->has_folder[kind] && definitions_add_on_call(c, kind, false, &current, &err) != KAP_OK)
         apply_report_failure(r, definition_names[kind].singular, "*", NULL, err.msg);
     for (size_t i = 0; i < current.n; i++)
-        apply_missing(c, wanted, &current.v[i], prune, r);
+        apply_missing(c, wanted, &current.v[i], is_safe, r);
     definitions_done(&current);
 }
 
@@ -585,13 +610,14 @@ static void add_planned_change(json_t *changes, const struct definition *d, json
 }
 
 /* Adds the valid definitions of the directory that differ from the server's. `current` has no people and schedules, so
- * all of those are added. */
+ * all of those are added. So are those that a blind plan cannot compare. */
 static void add_planned_updates(json_t *changes, const struct definitions *wanted, const struct definitions *current)
 {
     for (size_t i = 0; i < wanted->n; i++) {
         KAP_AUTO_BUF struct kap_buf ignored = { 0 };
         const struct definition *d = &wanted->v[i], *on_server = definitions_find(current, d->kind, d->id);
-        if (d->error || (on_server ? is_unchanged(current, d, on_server, &ignored) : has_expired(d)))
+        if (d->error || d->is_settled ||
+            (on_server ? !d->is_blind && is_unchanged(current, d, on_server, &ignored) : has_expired(d)))
             continue;
         json_t *body = make_request_body(d);
         if (d->kind == DEFINITION_TASK)
@@ -603,12 +629,12 @@ static void add_planned_updates(json_t *changes, const struct definitions *wante
 static void add_planned_removals(json_t *changes, const struct definitions *wanted, const struct definitions *current,
                                  const struct apply_run *r)
 {
-    for (size_t i = 0; options.prune && !r->has_broken_handler_file && i < current->n; i++)
-        if (is_missing(wanted, &current->v[i], r) && is_prunable(wanted, &current->v[i]))
+    for (size_t i = 0; !r->has_broken_handler_file && i < current->n; i++)
+        if (is_missing(wanted, &current->v[i], r) && is_due_for_removal(wanted, &current->v[i], r))
             add_planned_change(changes, &current->v[i], json_null());
 }
 
-/* Shows which alerts would stop or start paging. Call it before any definition is stored. */
+/* Shows which alerts would stop or start paging, and sets `r->is_refused`. Call it before any definition is stored. */
 static void check_pages(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
                         struct apply_run *r)
 {
@@ -623,16 +649,18 @@ static void check_pages(struct kap_client *c, const struct definitions *wanted, 
     add_planned_removals(changes, wanted, current, r);
     add_planned_removals(changes, wanted, &on_call, r);
     definitions_done(&on_call);
+    if (json_array_size(r->disabled_sections))
+        json_object_set(changes, "disables", r->disabled_sections);
     if (json_object_size(changes) == 0)
         return;
-    if (options.plan)
+    if (json_array_size(r->changed_sections))
         json_object_set(changes, "configures", r->changed_sections);
     if (st == KAP_OK)
         st = apply_show_page_effects(c, changes, r, &err);
-    if (st != KAP_OK && (st != KAP_ENOTFOUND || options.fail_on_lost_pages))
-        fprintf(stderr, "warning: the server has not checked the effect on pages: %s\n",
-                st == KAP_ENOTFOUND ? "it is too old" : err.msg);
-    r->may_lose_pages = st != KAP_OK || json_array_size(json_object_get(r->pages, "lost")) > 0;
+    const bool is_unchecked = st != KAP_OK && st != KAP_ENOTFOUND; /* Kapacitor 1.x has no plans. */
+    if (is_unchecked)
+        fprintf(stderr, "warning: the server has not checked the effect on pages: %s\n", err.msg);
+    r->is_refused = !options.allow_lost_pages && (is_unchecked || apply_loses_pages(r->pages));
 }
 
 /* --- Validation and the report --- */
@@ -726,7 +754,7 @@ static void validate_definitions(struct kap_client *c, const struct definitions 
         whole.has_folder[kind] = is_kind_complete(wanted, (enum definition_kind)kind);
         whole.nested_file[kind] = NULL;
     }
-    json_t *proposal = findings_make_proposal(&whole, options.prune), *finding;
+    json_t *proposal = findings_make_proposal(&whole, options.prune && !sources_has_owners(&r->sources)), *finding;
     if (options.prune_all)
         json_object_set_new(proposal, "force", json_true());
     if (options.plan)
@@ -759,7 +787,7 @@ static void validate_definitions(struct kap_client *c, const struct definitions 
 static void check_expressions(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
                               struct apply_run *r)
 {
-    json_t *findings = rules_check_expressions(c, wanted, current), *finding;
+    json_t *findings = rules_check_expressions(c, wanted, current, options.plan), *finding;
     size_t i;
     json_array_foreach(findings, i, finding)
     {
@@ -767,7 +795,7 @@ static void check_expressions(struct kap_client *c, const struct definitions *wa
         if (finding_is_error(finding) && d && d->is_rule && !d->error) {
             d->error = kap_strdup(kap_json_get_cstr(finding, "message"));
         } else {
-            finding_print(finding, NULL, "warning");
+            finding_print(finding, d ? d->path : NULL, "warning");
             json_array_append(r->warnings, finding);
         }
     }
@@ -786,57 +814,17 @@ static void explain_refused_removal(const struct apply_run *r)
                         "who is still named.\n");
 }
 
-/* Appends the lines of the changes to `out`, and adds their numbers to `counts`. */
-static void format_changes(const struct apply_run *r, struct kap_buf *out, size_t counts[APPLY_CHANGE_KINDS])
+static void free_run(struct apply_run *r)
 {
-    static const char signs[APPLY_CHANGE_KINDS] = { '+', '~', '-', '?' };
-    for (size_t i = 0; i < json_array_size(r->changes); i++) {
-        const json_t *change = json_array_get(r->changes, i);
-        size_t k = APPLY_ADDED;
-        while (k < APPLY_KEPT && !kap_str_is(kap_json_get_str(change, "change"), change_names[k]))
-            k++;
-        counts[k]++;
-        kap_buf_addf(out, "%c %s %s%s\n%s", signs[k], kap_json_get_cstr(change, "kind"),
-                     kap_json_get_cstr(change, "id"), k == APPLY_KEPT ? ": is not in the directory and stays" : "",
-                     kap_json_get_cstr(change, "difference"));
-    }
-}
-
-static int print_json_report(const struct apply_run *r, const size_t counts[APPLY_CHANGE_KINDS])
-{
-    const bool changes = counts[APPLY_ADDED] + counts[APPLY_CHANGED] + counts[APPLY_REMOVED] > 0;
-    return kap_command_print_json(json_pack(
-        "{s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:O, s:O, s:O, s:O*}", "plan", options.plan, "changed", changes, "added",
-        (json_int_t)counts[APPLY_ADDED], "updated", (json_int_t)counts[APPLY_CHANGED], "removed",
-        (json_int_t)counts[APPLY_REMOVED], "unchanged", (json_int_t)r->unchanged, "failed", (json_int_t)r->failed,
-        "changes", r->changes, "errors", r->errors, "warnings", r->warnings, "pages", r->pages));
-}
-
-/* Prints the report, frees the content of `r`, and returns the exit code. */
-static int finish_run(struct apply_run *r)
-{
-    const char *tense = options.plan ? "to be " : "";
-    KAP_AUTO_BUF struct kap_buf out = { 0 };
-    size_t counts[APPLY_CHANGE_KINDS] = { 0 };
-    explain_refused_removal(r);
-    format_changes(r, &out, counts);
-    kap_buf_addf(&out, "%zu %sadded, %zu %schanged, %zu %sremoved, %zu unchanged, %zu failed\n", counts[APPLY_ADDED],
-                 tense, counts[APPLY_CHANGED], tense, counts[APPLY_REMOVED], tense, r->unchanged, r->failed);
-    if (counts[APPLY_KEPT] > 0 && !options.prune)
-        kap_buf_addf(&out, "%zu not in the directory: %s\n", counts[APPLY_KEPT],
-                     r->has_broken_handler_file ? "nothing can be pruned while a handler file is broken"
-                                                : "-prune removes them, if their folder exists");
-    const int code = kap_command_json ? print_json_report(r, counts) : kap_command_print(&out);
     json_decref(r->changes);
     json_decref(r->errors);
     json_decref(r->warnings);
     json_decref(r->task_files);
     json_decref(r->changed_sections);
+    json_decref(r->disabled_sections);
     json_decref(r->pages);
-    const bool fails_for_pages = options.fail_on_lost_pages && r->may_lose_pages;
-    if (fails_for_pages)
-        fprintf(stderr, "Error: the plan fails because of -fail-on-lost-pages.\n");
-    return r->failed > 0 || fails_for_pages ? KAP_EXIT_FAILED : code;
+    apply_free_access(r);
+    sources_done(&r->sources);
 }
 
 const char *apply_parse_arguments(const struct kap_command *self, char **args, size_t n, int *code)
@@ -870,78 +858,149 @@ static bool check_prune_all(const char *dir, const struct definitions *wanted, s
     return r->failed == 0;
 }
 
+/* --- The three states --- */
+
+/* Reads the secrets, unless the plan is blind, and adds the digests of the definitions to the run's sources. */
+static void read_secrets(struct definitions *wanted, struct apply_run *r)
+{
+    for (size_t i = 0; i < wanted->n; i++) {
+        struct definition *d = &wanted->v[i];
+        const char *folder = definition_names[d->kind].folder;
+        if (d->error)
+            continue;
+        KAP_AUTO_FREE char *file = kap_task_file_shorten_path(d->path);
+        json_auto_t *masked = secrets_mask_file(wanted, d);
+        sources_add_file(&r->sources, folder, d->id, alertmanager_file_has(wanted, d) ? ALERTMANAGER_FILE : file,
+                         masked, d->unresolved_body);
+        d->is_blind = sources_is_blind(&r->sources, folder);
+        if (d->is_blind)
+            continue;
+        secrets_resolve(d);
+        sources_add_secrets(&r->sources, folder, d->id, d->body);
+    }
+}
+
+/* Decides from the applied records which definitions need no comparison with the server's, and fails those of other
+ * owners. */
+static void consult_records(struct definitions *wanted, const struct definitions *current, const struct apply_run *r)
+{
+    for (size_t i = 0; i < wanted->n; i++) {
+        struct definition *d = &wanted->v[i];
+        const struct source_history history = get_history(r, d);
+        const bool is_on_call = d->kind == DEFINITION_PERSON || d->kind == DEFINITION_SCHEDULE;
+        struct kap_error err;
+        if (!d->error && sources_check_owner(&r->sources, definition_names[d->kind].folder, d->id, &err) != KAP_OK)
+            definition_mark_broken(d, err.msg);
+        if (d->error || (!is_on_call && !definitions_find(current, d->kind, d->id)))
+            continue;
+        d->is_settled = history.keeps_edit || (d->is_blind && history.is_same_file && !history.edit);
+        d->has_hidden_change = d->is_blind && history.is_recorded && !d->is_settled && secrets_has_hidden_parts(d);
+    }
+}
+
+/* --- The command --- */
+
+/* Stores or reports all differences, in an order that loses no alert in between. */
+static void apply_differences(struct kap_client *c, const struct definitions *wanted, struct definitions *current,
+                              struct apply_run *r)
+{
+    apply_access(c, r); /* The configuration is applied first, because tasks may need it. */
+    apply_people_and_schedules(c, wanted, r);
+    validate_definitions(c, wanted, r);
+    check_expressions(c, wanted, current, r);
+    apply_silences(c, wanted, current, r);
+    /* Inhibitions are applied before handlers, because a new handler is sent all open alerts that are not inhibited. */
+    (void)apply_kind(c, wanted, current, DEFINITION_INHIBITION, r);
+    /* Handlers are stored before tasks, whose first alerts they would otherwise miss, but are reported after them. */
+    struct outcome *handlers = store_kind(c, wanted, current, DEFINITION_HANDLER, r);
+    if (apply_kind(c, wanted, current, DEFINITION_TEMPLATE, r))
+        refresh_tasks(c, current, r);
+    (void)apply_kind(c, wanted, current, DEFINITION_TASK, r);
+    (void)finish_kind(c, wanted, current, DEFINITION_HANDLER, handlers, r);
+    (void)apply_kind(c, wanted, current, DEFINITION_HEARTBEAT, r);
+    /* A handler that the server refuses has a known ID, so it does not stop pruning. Only the plan of -prune also
+     * counts the errors of the validation. */
+    const bool safe = options.prune_all ? !r->has_broken_handler_file : is_pruning_safe(wanted);
+    if (options.prune && !safe)
+        fprintf(stderr, "nothing is removed: the broken file of a handler may define any of them\n");
+    /* Tasks are removed before their templates, and schedules before the people that they name. */
+    for (size_t i = current->n; i-- > 0;)
+        if (!refuse_used_template(wanted, current, &current->v[i], r))
+            apply_missing(c, wanted, &current->v[i], safe && !has_blocked_successor(wanted, current, &current->v[i]),
+                          r);
+    apply_missing_on_call(c, wanted, DEFINITION_SCHEDULE, safe, r);
+    apply_missing_on_call(c, wanted, DEFINITION_PERSON, safe, r);
+}
+
+/* Applies the definitions of `dir`, which have been read into `wanted`. It fails only before anything is changed. */
+static enum kap_status apply_directory(struct kap_client *c, const char *dir, struct definitions *wanted,
+                                       struct definitions *current, struct apply_run *r, struct kap_error *err)
+{
+    KAP_TRY(definitions_fetch(c, current, err));
+    KAP_TRY(sources_fetch(&r->sources, c, dir, err));
+    alertmanager_file_add(wanted, dir, current);
+    if (options.prune_all && !check_prune_all(dir, wanted, r))
+        return KAP_OK;
+    read_secrets(wanted, r);
+    apply_read_access(dir, wanted, r);
+    KAP_TRY(sources_compare(&r->sources, c, err));
+    apply_list_changed_sections(r);
+    fetch_silences(c, wanted, current, r);
+    consult_records(wanted, current, r);
+    r->has_broken_handler_file = !is_pruning_safe(wanted);
+    r->prunes_options = options.prune_all && !r->has_broken_handler_file;
+    check_layout(dir, wanted, r);
+    check_task_keys(wanted, current, r);
+    check_pages(c, wanted, current, r);
+    r->is_plan = options.plan = options.plan || r->is_refused;
+    r->task_files = options.plan ? NULL : fetch_task_files(c);
+    apply_differences(c, wanted, current, r);
+    if (!options.plan)
+        sources_store(&r->sources, c);
+    return KAP_OK;
+}
+
 static int run_apply(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     int code = 0;
     const char *dir = apply_parse_arguments(self, args, n, &code);
     if (!dir)
         return code;
-    if (options.fail_on_lost_pages && !options.plan)
-        return kap_command_usage_error("-fail-on-lost-pages needs -plan.");
-    struct definitions wanted, current;
+    if (options.markdown && kap_command_json)
+        return kap_command_usage_error("Only one of -markdown and -json can be given.");
+    struct definitions wanted, current = { 0 };
     struct kap_error err;
     if (definitions_read(dir, &wanted, &err) != KAP_OK)
         return kap_program_report_error(&err);
-    if (definitions_fetch(c, &current, &err) != KAP_OK) {
-        definitions_done(&wanted);
-        return kap_program_report_error(&err);
-    }
+    options.prune |= options.prune_all;
     struct apply_run r = { .is_plan = options.plan,
-                           .rewrites_secrets = options.secrets,
+                           .prunes = options.prune,
+                           .prints_markdown = options.markdown,
+                           .sources = { .is_plan = options.plan, .overwrites = options.overwrite },
                            .changes = json_array(),
                            .errors = json_array(),
                            .warnings = json_array(),
-                           .task_files = options.plan ? NULL : fetch_task_files(c),
-                           .changed_sections = json_array() };
-    options.prune |= options.prune_all;
-    if (options.prune_all && !check_prune_all(dir, &wanted, &r)) {
-        definitions_done(&wanted);
-        definitions_done(&current);
-        return finish_run(&r);
+                           .changed_sections = json_array(),
+                           .disabled_sections = json_array() };
+    if (apply_directory(c, dir, &wanted, &current, &r, &err) == KAP_OK) {
+        explain_refused_removal(&r);
+        code = apply_print_report(&r);
+    } else {
+        code = kap_program_report_error(&err);
     }
-    secrets_resolve_all(&wanted);
-    r.has_broken_handler_file = !is_pruning_safe(&wanted);
-    r.prunes_options = options.prune_all && !r.has_broken_handler_file;
-    apply_access(c, dir, &r); /* The configuration is applied first, because tasks may need it. */
-    fetch_silences(c, &wanted, &current, &r);
-    check_layout(dir, &wanted, &r);
-    check_task_keys(&wanted, &current, &r);
-    check_pages(c, &wanted, &current, &r);
-    apply_people_and_schedules(c, dir, &r);
-    validate_definitions(c, &wanted, &r);
-    check_expressions(c, &wanted, &current, &r);
-    apply_silences(c, &wanted, &current, &r);
-    /* Inhibitions are applied before handlers, because a new handler is sent all open alerts that are not inhibited. */
-    (void)apply_kind(c, &wanted, &current, DEFINITION_INHIBITION, &r);
-    /* Handlers are stored before tasks, whose first alerts they would otherwise miss, but are reported after them. */
-    struct outcome *handlers = store_kind(c, &wanted, &current, DEFINITION_HANDLER, &r);
-    if (apply_kind(c, &wanted, &current, DEFINITION_TEMPLATE, &r))
-        refresh_tasks(c, &current, &r);
-    (void)apply_kind(c, &wanted, &current, DEFINITION_TASK, &r);
-    (void)finish_kind(c, &wanted, &current, DEFINITION_HANDLER, handlers, &r);
-    (void)apply_kind(c, &wanted, &current, DEFINITION_HEARTBEAT, &r);
-    /* A handler that the server refuses has a known ID, so it does not stop pruning. Only the plan of -prune also
-     * counts the errors of the validation. */
-    const bool safe = options.prune_all ? !r.has_broken_handler_file : is_pruning_safe(&wanted);
-    if (options.prune && !safe)
-        fprintf(stderr, "nothing is removed: the broken file of a handler may define any of them\n");
-    /* Tasks are removed before their templates, and schedules before the people that they name. */
-    for (size_t i = current.n; i-- > 0;)
-        if (!refuse_used_template(&wanted, &current, &current.v[i], &r))
-            apply_missing(c, &wanted, &current.v[i],
-                          options.prune && safe && !has_blocked_successor(&wanted, &current, &current.v[i]), &r);
-    apply_missing_on_call(c, &wanted, DEFINITION_SCHEDULE, options.prune && safe, &r);
-    apply_missing_on_call(c, &wanted, DEFINITION_PERSON, options.prune && safe, &r);
-    apply_record_sources(c, &wanted, &r);
+    free_run(&r);
     definitions_done(&wanted);
     definitions_done(&current);
-    return finish_run(&r);
+    return code;
 }
 
 static const struct kap_flag apply_flags[] = {
     { KAP_FLAG_BOOL, "plan", &options.plan, "Show what would change and change nothing." },
-    { KAP_FLAG_BOOL, "fail-on-lost-pages", &options.fail_on_lost_pages,
-      "With -plan, fail if an open or recent alert would no longer page or notify anybody." },
+    { KAP_FLAG_BOOL, "allow-lost-pages", &options.allow_lost_pages,
+      "Make the changes although open or recent alerts would lose their last person or incident service." },
+    { KAP_FLAG_BOOL, "markdown", &options.markdown, "Print the report as Markdown, for a pull request." },
+    { KAP_FLAG_BOOL, "overwrite", &options.overwrite,
+      "Also undo the changes on the server whose files are unchanged, and take over definitions of other owners." },
     { KAP_FLAG_STRING, "note", &options.note, "The reason for the changes; `kapacitor task versions` shows it." },
     { KAP_FLAG_BOOL, "prune", &options.prune,
       "Remove the definitions that their folder lacks, if it exists. Users and the configuration stay." },
@@ -949,8 +1008,6 @@ static const struct kap_flag apply_flags[] = {
       "Like -prune, but also if a folder is missing, except for people, schedules and heartbeats. Also removes people "
       "whom a "
       "schedule still names, and resets what a file in config/ or users/ omits. Refuses an empty directory." },
-    { KAP_FLAG_BOOL, "secrets", &options.secrets,
-      "Also write passwords and other secrets that are set already: they cannot be compared." },
     KAP_JSON_FLAG,
     { 0 },
 };

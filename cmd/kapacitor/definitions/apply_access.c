@@ -1,6 +1,6 @@
 /* The part of `kapacitor apply` that adds and updates configuration sections, users, on-call people and schedules.
- * apply.h declares the exported functions: apply_access() applies all such files of a directory, and
- * apply_check_file() validates one configuration or user file without a server.
+ * apply.h declares the exported functions. The server shows neither passwords nor the secrets of its configuration, so
+ * it is asked whether they equal those of the files.
  *
  * Each YAML or JSON file is compared with the server's object of the same name, and is sent if it differs, unless the
  * run is only a "plan" (-plan). A file may have a "reference" in place of a secret, which names a file or an
@@ -16,28 +16,51 @@
 #include "config/definitions/references.h"
 #include "config/definitions/users.h"
 #include "oncall/read.h"
+#include "definitions/alertmanager_file.h"
 #include "definitions/secrets.h"
 #include "server/registry.h"
-#include "tasks/load_directory/compare.h"
 
 #include <dirent.h>
 #include <stdio.h>
 
-/* A definition file that has been read. */
-struct definition_source {
+/* A file of config/ or users/ that has been read. It owns its strings and JSON values, except for `kind`. */
+struct access_file {
     /* The file's path, and its name without the extension. */
     char *path, *id;
     /* The file's content with its references resolved to secrets, and the content as it is written. */
     json_t *body, *unresolved;
+    const struct file_kind *kind;
+    /* The ID of its applied record, which for a section is "SECTION/ELEMENT". */
+    char *key;
+    /* The password of a user, which `body` lacks, or NULL. */
+    json_t *password;
+    /* Why the file is invalid, or NULL. */
+    char *error;
 };
 
-/* A kind of definition: its name in reports, its folder, and the function that compares one file with the server and
- * applies it. */
+/* A kind of definition: its name in reports, its folder, the function that adds the digests of a file to the run's
+ * sources, and the one that compares the file with the server and applies it. */
 struct file_kind {
     const char *name, *folder;
-    enum kap_status (*apply)(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
+    enum kap_status (*prepare)(struct access_file *f, const char *source, struct apply_run *r, struct kap_error *err);
+    enum kap_status (*apply)(struct kap_client *c, const struct access_file *f, struct apply_run *r,
                              struct kap_error *err);
 };
+
+static struct source_history get_history(const struct apply_run *r, const struct access_file *f)
+{
+    return sources_get_history(&r->sources, f->kind->folder, f->key);
+}
+
+/* Reports a file that the server now equals. `difference` is NULL if it did before. */
+static void report_applied(struct apply_run *r, const struct access_file *f, bool is_new, const char *difference)
+{
+    const struct source_history history = get_history(r, f);
+    if (difference)
+        apply_report_update(r, is_new, f->kind->name, f->id, &history, difference);
+    r->unchanged += !difference;
+    sources_confirm(&r->sources, f->kind->folder, f->key);
+}
 
 /* --- Comparing --- */
 
@@ -113,46 +136,75 @@ enum kap_status apply_find_section(const char *id, struct kap_config **ret_confi
     return kap_fail(err, KAP_EINVAL, "the API can change no section \"%.*s\"", KAP_STR_ARG(name));
 }
 
+/* Returns true if the option is a secret, or may hold credentials. `section` may be NULL. */
+static bool is_hidden_option(const struct kap_section *section, const char *key)
+{
+    for (const struct kap_prop *p = section ? section->props : NULL; p && p->kind != KAP_PROP_END; p++)
+        if (p->option && strcasecmp(p->option, key) == 0 && kap_prop_is_hidden(p))
+            return true;
+    return false;
+}
+
 /* Returns true if the server shows the option although it may hold credentials, as headers do. */
-static bool is_sensitive(const struct definition_source *f, const char *key)
+static bool is_sensitive(const struct access_file *f, const char *key)
 {
     struct kap_config *config = NULL;
     const struct kap_section *section = NULL;
     struct kap_error ignored;
-    bool is_hidden = false;
-    if (apply_find_section(f->id, &config, &section, &ignored) == KAP_OK)
-        for (const struct kap_prop *p = section->props; p->kind != KAP_PROP_END; p++)
-            is_hidden |= p->option && strcasecmp(p->option, key) == 0 && kap_prop_is_hidden(p);
+    const bool is_hidden = apply_find_section(f->id, &config, &section, &ignored) == KAP_OK &&
+                           is_hidden_option(section, key);
     kap_config_free(config);
     return is_hidden;
 }
 
-/* Returns a new object with the file's options that differ from the server's `element`, and describes them in `diff`.
- * The server only says whether a secret is set, so one that is set counts as equal unless `rewrites_secrets` is
- * true. */
-static json_t *find_changed_options(const struct definition_source *f, const json_t *element, bool rewrites_secrets,
-                                    struct kap_buf *diff)
+/* Removes from `options` those whose values the server's element has, although it hides them or spells them
+ * differently. A server that cannot compare them, such as Kapacitor 1.x, gets them all. */
+static enum kap_status drop_equal_options(struct kap_client *c, const struct access_file *f, json_t *options,
+                                          struct kap_error *err)
 {
-    const char *key;
-    json_t *v, *set = json_object();
+    const size_t n = strcspn(f->key, "/");
+    json_auto_t *response = NULL, *different = json_object();
+    json_auto_t *body = json_pack("{s:s%, s:s, s:O}", "section", f->key, n, "element", f->key + n + 1, "options",
+                                  options);
+    if (json_object_size(options) == 0)
+        return KAP_OK;
+    if (kap_client_call_json(c, "POST", "/definitions/compare/config", body, &response, err) != KAP_OK)
+        return err->status == KAP_ENOTFOUND ? KAP_OK : err->status;
+    const json_t *keys = json_object_get(response, "different");
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        const char *key = kap_json_text(json_array_get(keys, i)).p;
+        json_object_set(different, key, json_object_get(options, key));
+    }
+    json_object_clear(options);
+    json_object_update(options, different);
+    return KAP_OK;
+}
+
+/* Adds the file's options that differ from the server's `element` to `set`, and describes them in `diff`. */
+static enum kap_status find_changed_options(struct kap_client *c, const struct access_file *f, const json_t *element,
+                                            json_t *set, struct kap_buf *diff, struct kap_error *err)
+{
     const json_t *current = json_object_get(element, "options");
+    const char *key;
+    json_t *v;
     json_object_foreach(f->body, key, v)
     {
-        const json_t *current_value = json_object_get(current, key);
-        const bool is_secret = is_redacted(element, key);
-        if (is_secret && json_is_true(current_value) && !rewrites_secrets)
-            continue;
-        if (is_secret || (!are_values_equal(key, v, current_value) && is_sensitive(f, key)))
-            kap_buf_addf(diff, "      %s: (secret)\n", key);
-        else if (!describe_difference(f->unresolved, key, v, current_value, diff))
-            continue;
-        json_object_set(set, key, v);
+        if (is_redacted(element, key) || !are_values_equal(key, v, json_object_get(current, key)))
+            json_object_set(set, key, v);
     }
-    return set;
+    KAP_TRY(drop_equal_options(c, f, set, err));
+    json_object_foreach(set, key, v)
+    {
+        if (is_redacted(element, key) || is_sensitive(f, key))
+            kap_buf_addf(diff, "      %s: (secret)\n", key);
+        else
+            (void)describe_difference(f->unresolved, key, v, json_object_get(current, key), diff);
+    }
+    return KAP_OK;
 }
 
 /* Fails if the file has an option that the section does not have. */
-static enum kap_status check_options(const struct definition_source *f, const struct kap_section *section,
+static enum kap_status check_options(const struct access_file *f, const struct kap_section *section,
                                      struct kap_error *err)
 {
     for (void *it = json_object_iter(f->body); it; it = json_object_iter_next(f->body, it)) {
@@ -167,7 +219,7 @@ static enum kap_status check_options(const struct definition_source *f, const st
 
 /* Checks that the file's section exists and, if `checks_options` is set, that its options do. Adds the option that
  * names the element if the file lacks it, such as the workspace "ops" for slack@ops.yaml. */
-static enum kap_status complete_config(const struct definition_source *f, bool checks_options, struct kap_error *err)
+static enum kap_status complete_config(const struct access_file *f, bool checks_options, struct kap_error *err)
 {
     struct kap_config *config = NULL;
     const struct kap_section *section = NULL;
@@ -182,7 +234,7 @@ static enum kap_status complete_config(const struct definition_source *f, bool c
 }
 
 /* Creates the file's element in the section at the API path `path`. */
-static enum kap_status add_element(struct kap_client *c, const char *path, const struct definition_source *f,
+static enum kap_status add_element(struct kap_client *c, const char *path, const struct access_file *f,
                                    struct kap_error *err)
 {
     KAP_TRY(complete_config(f, false, err));
@@ -193,15 +245,14 @@ static enum kap_status add_element(struct kap_client *c, const char *path, const
 }
 
 /* Prints a warning about a file, and adds it to the report. */
-static void report_warning(struct apply_run *r, const char *kind, const struct definition_source *f,
-                           const char *message)
+static void report_warning(struct apply_run *r, const char *kind, const struct access_file *f, const char *message)
 {
     fprintf(stderr, "%s: warning: %s\n", f->path, message);
     json_array_append_new(r->warnings, json_pack("{s:s, s:s, s:s}", "kind", kind, "id", f->id, "message", message));
 }
 
 /* Returns true if the file sets the option. The server ignores the case of an option's name. */
-static bool has_option(const struct definition_source *f, const char *option)
+static bool has_option(const struct access_file *f, const char *option)
 {
     for (void *it = json_object_iter(f->body); it; it = json_object_iter_next(f->body, it))
         if (strcasecmp(json_object_iter_key(it), option) == 0)
@@ -212,9 +263,8 @@ static bool has_option(const struct definition_source *f, const char *option)
 /* Finds the options that have an override in the server's `element` but are not in the file. With -prune-all they are
  * appended to `removed` and described in `diff`. Otherwise they only cause a warning, because they may have been set
  * through the API or the console. Kapacitor 1.x does not list its overrides, so none are found there. */
-static enum kap_status find_leftover_options(const struct definition_source *f, const json_t *element,
-                                             struct apply_run *r, json_t *removed, struct kap_buf *diff,
-                                             struct kap_error *err)
+static enum kap_status find_leftover_options(const struct access_file *f, const json_t *element, struct apply_run *r,
+                                             json_t *removed, struct kap_buf *diff, struct kap_error *err)
 {
     const json_t *overridden = json_object_get(element, "overridden");
     if (json_array_size(overridden) > 0)
@@ -238,11 +288,12 @@ static enum kap_status find_leftover_options(const struct definition_source *f, 
 
 /* Applies a file of the folder "config": creates its element if the server lacks it, or else sets the options that
  * differ and handles those that the file does not have. */
-static enum kap_status apply_config(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
+static enum kap_status apply_config(struct kap_client *c, const struct access_file *f, struct apply_run *r,
                                     struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf section = { 0 }, path = { 0 }, diff = { 0 };
-    json_t *element = NULL;
+    json_auto_t *element = NULL;
+    const struct source_history history = get_history(r, f);
     const size_t n = strcspn(f->id, "@");
     const char *name = f->id[n] ? f->id + n + 1 : "";
     KAP_AUTO_FREE char *section_name = kap_strndup(f->id, n);
@@ -253,51 +304,71 @@ static enum kap_status apply_config(struct kap_client *c, const struct definitio
     KAP_AUTO_FREE char *query = kap_asprintf("%s?overridden", path.p);
     enum kap_status st = kap_client_call_json(c, "GET", query, NULL, &element, err);
     if (st == KAP_ENOTFOUND && *name) {
-        json_array_append_new(r->changed_sections, json_string(section_name));
-        st = r->is_plan ? complete_config(f, true, err) : add_element(c, section.p, f, err);
-        if (st == KAP_OK)
-            apply_report(r, APPLY_ADDED, "config", f->id, "");
-        return st;
+        KAP_TRY(r->is_plan ? complete_config(f, true, err) : add_element(c, section.p, f, err));
+        report_applied(r, f, true, "");
+        return KAP_OK;
     }
     KAP_TRY(st);
-    json_t *set = find_changed_options(f, element, r->rewrites_secrets, &diff);
-    json_t *removed = json_array(), *body = json_pack("{s:O, s:o}", "set", set, "delete", removed);
-    st = find_leftover_options(f, element, r, removed, &diff, err);
-    const bool changes = st == KAP_OK && json_object_size(set) + json_array_size(removed) > 0;
-    if (changes) {
-        json_array_append_new(r->changed_sections, json_string(section_name));
-        st = r->is_plan ? complete_config(f, true, err) : kap_client_call_json(c, "POST", path.p, body, NULL, err);
+    json_auto_t *set = json_object(), *removed = json_array();
+    json_auto_t *body = json_pack("{s:O, s:O}", "set", set, "delete", removed);
+    KAP_TRY(find_changed_options(c, f, element, set, &diff, err));
+    KAP_TRY(find_leftover_options(f, element, r, removed, &diff, err));
+    if (history.keeps_edit && json_object_size(set) && json_array_size(removed) == 0) {
+        apply_report_edit(r, "config", f->id, &history, kap_buf_str(&diff).p);
+        return KAP_OK;
     }
-    if (changes && st == KAP_OK)
-        apply_report(r, APPLY_CHANGED, "config", f->id, diff.p);
-    r->unchanged += st == KAP_OK && !changes;
-    json_decref(body);
-    json_decref(set);
-    json_decref(element);
-    return st;
+    const bool changes = json_object_size(set) + json_array_size(removed) > 0;
+    if (changes)
+        KAP_TRY(r->is_plan ? complete_config(f, true, err) : kap_client_call_json(c, "POST", path.p, body, NULL, err));
+    report_applied(r, f, false, changes ? kap_buf_str(&diff).p : NULL);
+    return KAP_OK;
+}
+
+static enum kap_status prepare_config(struct access_file *f, const char *source, struct apply_run *r,
+                                      struct kap_error *err)
+{
+    struct kap_config *config = NULL;
+    const struct kap_section *section = NULL;
+    struct kap_error ignored; /* An unknown section is reported when its file is applied. */
+    json_auto_t *masked = json_deep_copy(f->unresolved);
+    (void)kap_references_resolve(masked, NULL, &ignored);
+    (void)apply_find_section(f->id, &config, &section, &ignored);
+    for (void *it = json_object_iter(masked); it; it = json_object_iter_next(masked, it))
+        if (is_hidden_option(section, json_object_iter_key(it)))
+            json_object_iter_set_new(masked, it, json_true());
+    kap_config_free(config);
+    sources_add_file(&r->sources, "config", f->key, source, masked, f->unresolved);
+    sources_add_secrets(&r->sources, "config", f->key, f->body);
+    return KAP_OK;
 }
 
 /* --- Users --- */
 
-/* Removes "password" and "password-file" from the file's body. Sets `*ret` to the trimmed content of the password file,
- * or else to the password, or to NULL if there is neither. The caller owns `*ret`. */
-static enum kap_status take_password(const struct definition_source *f, json_t **ret, struct kap_error *err)
+/* Moves the password from the body to `f->password`. That is the trimmed content of "password-file", or else
+ * "password". */
+static enum kap_status prepare_user(struct access_file *f, const char *source, struct apply_run *r,
+                                    struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const bool is_blind = sources_is_blind(&r->sources, "users");
     const char *path = json_string_value(json_object_get(f->body, "password-file"));
-    *ret = json_incref(json_object_get(f->body, "password"));
-    if (path) {
+    if (path && !is_blind)
         KAP_TRY(kap_program_read_file(path, &text, err));
-        const struct kap_str password = kap_str_trim(kap_buf_str(&text));
-        *ret = json_stringn(password.p, password.n);
-    }
+    const struct kap_str from_file = kap_str_trim(kap_buf_str(&text));
+    f->password = path ? json_stringn(from_file.p, from_file.n) : json_incref(json_object_get(f->body, "password"));
     json_object_del(f->body, "password");
     json_object_del(f->body, "password-file");
+    json_object_del(f->body, "name"); /* The file's name decides, and the server refuses a name in an update. */
+    sources_add_file(&r->sources, "users", f->key, source, f->body, f->unresolved);
+    if (f->password && !is_blind)
+        sources_add_password(&r->sources, "users", f->key, kap_json_text(f->password));
+    else
+        sources_add_secrets(&r->sources, "users", f->key, NULL);
     return KAP_OK;
 }
 
-static enum kap_status save_user(struct kap_client *c, const struct definition_source *f, const char *path,
-                                 json_t *password, bool is_new, struct kap_error *err)
+static enum kap_status save_user(struct kap_client *c, const struct access_file *f, const char *path, json_t *password,
+                                 bool is_new, struct kap_error *err)
 {
     json_t *body = json_copy(f->body);
     if (is_new)
@@ -336,8 +407,8 @@ static enum kap_status require_second_admin(struct kap_client *c, struct kap_err
 /* Handles a key that a user's file may omit. `initial` is the value that a new user gets, and this function releases
  * it. With -prune-all the key is reset to that value. Otherwise another value on the server only causes a warning,
  * because it may have been set through the API or the console. */
-static void handle_omitted_key(const struct definition_source *f, const json_t *current, const char *key,
-                               json_t *initial, struct apply_run *r)
+static void handle_omitted_key(const struct access_file *f, const json_t *current, const char *key, json_t *initial,
+                               struct apply_run *r)
 {
     const json_t *stored = json_object_get(current, key);
     if (!json_object_get(f->body, key) && stored && !are_values_equal(key, stored, initial)) {
@@ -352,51 +423,79 @@ static void handle_omitted_key(const struct definition_source *f, const json_t *
     json_decref(initial);
 }
 
-/* Creates or updates a user. Passwords cannot be compared, so that of an existing user is sent only with -secrets. */
-static enum kap_status apply_user_and_password(struct kap_client *c, const struct definition_source *f,
-                                               json_t *password, struct apply_run *r, struct kap_error *err)
+/* Sets `*ret` to whether the file's password must be sent for an existing user. One that was applied before is not, so
+ * that users can choose their own. A server that cannot compare passwords, such as Kapacitor 1.x, gets it. */
+static enum kap_status check_password(struct kap_client *c, const struct access_file *f, const struct apply_run *r,
+                                      bool *ret, struct kap_error *err)
+{
+    json_auto_t *response = NULL;
+    *ret = false;
+    if (!f->password || (get_history(r, f).has_same_secrets && !r->sources.overwrites))
+        return KAP_OK;
+    json_auto_t *body = json_pack("{s:s, s:O}", "name", f->id, "password", f->password);
+    const enum kap_status st = kap_client_call_json(c, "POST", "/definitions/compare/password", body, &response, err);
+    *ret = !json_is_true(json_object_get(response, "same"));
+    return st == KAP_ENOTFOUND ? KAP_OK : st;
+}
+
+/* Creates or updates a user. */
+static enum kap_status apply_user(struct kap_client *c, const struct access_file *f, struct apply_run *r,
+                                  struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 }, diff = { 0 };
-    json_t *current = NULL, *v;
+    const struct source_history history = get_history(r, f);
+    json_auto_t *current = NULL;
     const char *key;
+    json_t *v;
     kap_buf_adds(&path, "/users/");
     kap_client_escape(&path, f->id);
     enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &current, err);
     const bool is_new = st == KAP_ENOTFOUND;
     if (!is_new)
         KAP_TRY(st);
-    if (is_new && !password && strcmp(f->id, KAP_ANONYMOUS) != 0)
+    if (is_new && !f->password && strcmp(f->id, KAP_ANONYMOUS) != 0)
         return kap_fail(err, KAP_EINVAL, "a new user needs password or password-file");
+    const size_t nwritten_keys = json_object_size(f->body);
     handle_omitted_key(f, current, "type", json_string("normal"), r);
     handle_omitted_key(f, current, "permissions", json_array(), r);
-    bool changes = is_new || (r->rewrites_secrets && password);
+    bool changes = is_new, sends_password = is_new;
     json_object_foreach(f->body, key, v)
         changes |= !is_new && describe_difference(f->unresolved, key, v, json_object_get(current, key), &diff);
-    const bool was_admin = kap_str_is(kap_json_get_str(current, "type"), "admin");
-    json_decref(current);
-    if (was_admin && r->prunes_options && !json_object_get(f->unresolved, "type"))
-        KAP_TRY(require_second_admin(c, err));
-    if (!changes) {
-        r->unchanged++;
+    if (!is_new && changes && history.keeps_edit && json_object_size(f->body) == nwritten_keys) {
+        apply_report_edit(r, "user", f->id, &history, kap_buf_str(&diff).p);
         return KAP_OK;
     }
-    if (!r->is_plan)
-        KAP_TRY(save_user(c, f, path.p, is_new || r->rewrites_secrets ? password : NULL, is_new, err));
-    if (!is_new && r->rewrites_secrets && password)
+    if (kap_str_is(kap_json_get_str(current, "type"), "admin") && r->prunes_options &&
+        !json_object_get(f->unresolved, "type"))
+        KAP_TRY(require_second_admin(c, err));
+    if (!is_new)
+        KAP_TRY(check_password(c, f, r, &sends_password, err));
+    if (!is_new && sends_password)
         kap_buf_adds(&diff, "      password: (secret)\n");
-    apply_report(r, is_new ? APPLY_ADDED : APPLY_CHANGED, "user", f->id, diff.n ? diff.p : "");
+    changes |= sends_password;
+    if (changes && !r->is_plan)
+        KAP_TRY(save_user(c, f, path.p, sends_password ? f->password : NULL, is_new, err));
+    report_applied(r, f, is_new, changes ? kap_buf_str(&diff).p : NULL);
     return KAP_OK;
 }
 
-static enum kap_status apply_user(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
-                                  struct kap_error *err)
+/* Reports the users who were applied from this directory, and whose files are gone. They are not deleted, because that
+ * would revoke their tokens for good. */
+static void report_users_without_files(struct apply_run *r)
 {
-    json_t *password = NULL;
-    KAP_TRY(take_password(f, &password, err));
-    json_object_del(f->body, "name"); /* The file's name decides, and the server refuses a name in an update. */
-    const enum kap_status st = apply_user_and_password(c, f, password, r, err);
-    json_decref(password);
-    return st;
+    json_auto_t *left = json_copy(json_object_get(r->sources.records, "users"));
+    const json_t *record;
+    const char *name;
+    for (size_t i = 0; i < r->naccess_files; i++)
+        if (strcmp(r->access_files[i].kind->folder, "users") == 0)
+            json_object_del(left, r->access_files[i].key);
+    json_object_foreach(left, name, record)
+    {
+        KAP_AUTO_FREE char *advice = kap_asprintf("      the user can log in until you run: kapacitor user delete %s\n",
+                                                  name);
+        if (kap_str_is(kap_json_get_str(record, "owner"), r->sources.owner))
+            apply_report(r, APPLY_KEPT, "user", name, advice);
+    }
 }
 
 /* --- People and schedules --- */
@@ -484,72 +583,84 @@ static void describe_on_call(const json_t *unresolved, json_t *wanted, json_t *c
     }
 }
 
-/* Creates or replaces a person or a schedule if its file differs from the server's. `folder` is "people" or
- * "schedules". */
-static enum kap_status apply_on_call(struct kap_client *c, const char *folder, const struct definition_source *f,
-                                     struct apply_run *r, struct kap_error *err)
+/* Creates or replaces a person or a schedule if its file differs from the server's. */
+static enum kap_status apply_on_call(struct kap_client *c, const struct definition *d, struct apply_run *r,
+                                     struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf text = { 0 }, collection = { 0 }, item = { 0 }, diff = { 0 };
-    json_t *wanted, *current = NULL, *response = NULL;
-    kap_buf_addf(&collection, "/oncall/%s", folder);
-    kap_buf_addf(&item, "%s/", collection.p);
-    kap_client_escape(&item, f->id);
-    KAP_TRY(kap_program_read_file(f->path, &text, err));
-    KAP_TRY(kap_on_call_read_file(kap_buf_str(&text), kap_str(f->id), &wanted, err));
-    json_t *unresolved = json_deep_copy(wanted);
-    enum kap_status st = kap_references_resolve(wanted, f->path, err) == KAP_OK
-                             ? kap_client_call_json(c, "GET", item.p, NULL, &current, err)
-                             : KAP_EINVAL;
-    const bool is_new = st == KAP_ENOTFOUND;
-    const bool changes = !json_equal(wanted, current);
-    if (is_new || st == KAP_OK) {
-        if (!is_new)
-            describe_on_call(unresolved, wanted, current, &diff);
-        if (changes && !is_new && strcmp(folder, "schedules") == 0)
-            add_preview(c, wanted, &diff);
-        st = changes && !r->is_plan ? kap_client_call_json(c, "POST", collection.p, wanted, &response, err) : KAP_OK;
-        if (st == KAP_OK)
-            add_problems(response, &diff);
-        json_decref(response);
+    KAP_AUTO_BUF struct kap_buf item = { 0 }, diff = { 0 };
+    const struct definition_names *names = &definition_names[d->kind];
+    const struct source_history history = sources_get_history(&r->sources, names->folder, d->id);
+    json_auto_t *current = NULL, *response = NULL;
+    json_auto_t *visible = d->is_blind ? secrets_hide_as_from_reader(d) : json_incref(d->body);
+    kap_buf_addf(&item, "%s/", names->api_path);
+    kap_client_escape(&item, d->id);
+    const enum kap_status st = kap_client_call_json(c, "GET", item.p, NULL, &current, err);
+    const bool is_new = st == KAP_ENOTFOUND, differs = !json_equal(visible, current);
+    const bool is_partly_hidden = d->is_blind && secrets_has_hidden_parts(d);
+    if (!is_new) {
+        KAP_TRY(st);
+        describe_on_call(d->unresolved_body, visible, current, &diff);
     }
-    json_decref(unresolved);
-    json_decref(wanted);
-    json_decref(current);
-    KAP_TRY(st);
-    r->unchanged += !changes;
+    if (!is_new && history.keeps_edit && (differs || is_partly_hidden)) {
+        apply_report_edit(r, names->singular, d->id, &history, kap_buf_str(&diff).p);
+        return KAP_OK;
+    }
+    const bool changes = is_new || (differs && !d->is_settled) || d->has_hidden_change;
+    if (changes && !differs)
+        kap_buf_adds(&diff, APPLY_HIDDEN_DIFFERENCE);
+    if (changes && !is_new && d->kind == DEFINITION_SCHEDULE)
+        add_preview(c, d->body, &diff);
+    if (changes && !r->is_plan)
+        KAP_TRY(kap_client_call_json(c, "POST", names->api_path, d->body, &response, err));
+    add_problems(response, &diff);
     if (changes)
-        apply_report(r, is_new ? APPLY_ADDED : APPLY_CHANGED, strcmp(folder, "people") == 0 ? "person" : "schedule",
-                     f->id, kap_buf_str(&diff).p);
+        apply_report_update(r, is_new, names->singular, d->id, &history, kap_buf_str(&diff).p);
+    r->unchanged += !changes;
+    r->uncompared += !changes && is_partly_hidden && !history.is_recorded;
+    sources_confirm(&r->sources, names->folder, d->id);
     return KAP_OK;
 }
 
-static enum kap_status apply_person(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
-                                    struct kap_error *err)
+void apply_people_and_schedules(struct kap_client *c, const struct definitions *wanted, struct apply_run *r)
 {
-    return apply_on_call(c, "people", f, r, err);
-}
-
-static enum kap_status apply_schedule(struct kap_client *c, const struct definition_source *f, struct apply_run *r,
-                                      struct kap_error *err)
-{
-    return apply_on_call(c, "schedules", f, r, err);
+    struct kap_error err;
+    for (size_t i = 0; i < wanted->n; i++) {
+        const struct definition *d = &wanted->v[i];
+        if ((d->kind == DEFINITION_PERSON || d->kind == DEFINITION_SCHEDULE) &&
+            (d->error || apply_on_call(c, d, r, &err) != KAP_OK))
+            apply_report_failure(r, definition_names[d->kind].singular, d->id, d->path, d->error ? d->error : err.msg);
+    }
 }
 
 /* --- Reading files --- */
 
-/* Parses the file into `f`. Its references become secrets if `reads_secrets` is set, and placeholders otherwise. */
-static enum kap_status read_body(struct definition_source *f, bool reads_secrets, struct kap_error *err)
+/* Parses the file into `f`, unless that has a body already. Its references become secrets if `reads_secrets` is set,
+ * and placeholders otherwise. */
+static enum kap_status read_body(struct access_file *f, bool reads_secrets, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    KAP_TRY(kap_program_read_file(f->path, &text, err));
-    KAP_TRY(kap_yaml_read(kap_buf_str(&text), NULL, &f->body, err));
+    if (!f->body) {
+        KAP_TRY(kap_program_read_file(f->path, &text, err));
+        KAP_TRY(kap_yaml_read(kap_buf_str(&text), NULL, &f->body, err));
+    }
     f->unresolved = json_deep_copy(f->body);
     KAP_TRY(kap_references_resolve(f->body, reads_secrets ? f->path : NULL, err));
     return json_is_object(f->body) ? KAP_OK : kap_fail(err, KAP_EINVAL, "must be a mapping of keys to values");
 }
 
+static void free_file(struct access_file *f)
+{
+    json_decref(f->body);
+    json_decref(f->unresolved);
+    json_decref(f->password);
+    kap_free(f->path);
+    kap_free(f->id);
+    kap_free(f->key);
+    kap_free(f->error);
+}
+
 /* Checks the keys, the name, the type and the permissions of a user's file. */
-static enum kap_status check_user(const struct definition_source *f, struct kap_error *err)
+static enum kap_status check_user(const struct access_file *f, struct kap_error *err)
 {
     static const char *const allowed_keys[] = { "name", "type", "permissions", "password", "password-file", NULL };
     const json_t *permissions = json_object_get(f->body, "permissions");
@@ -571,29 +682,29 @@ static enum kap_status check_user(const struct definition_source *f, struct kap_
 enum kap_status apply_check_file(const char *folder, const char *path, struct kap_error *err)
 {
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
-    struct definition_source f = { kap_strdup(path), kap_strndup(name, (size_t)(strrchr(name, '.') - name)) };
+    struct access_file f = { kap_strdup(path), kap_strndup(name, (size_t)(strrchr(name, '.') - name)) };
     enum kap_status st = read_body(&f, false, err);
     if (st == KAP_OK)
         st = strcmp(folder, "users") == 0 ? check_user(&f, err) : complete_config(&f, true, err);
-    json_decref(f.body);
-    json_decref(f.unresolved);
-    kap_free(f.path);
-    kap_free(f.id);
+    free_file(&f);
     return st;
 }
 
-static void apply_file(struct kap_client *c, const struct file_kind *k, const char *folder, const char *name,
-                       struct apply_run *r)
+static const struct file_kind config_kind = { "config", "config", prepare_config, apply_config },
+                              user_kind = { "user", "users", prepare_user, apply_user };
+
+/* Reads a file into the run, which takes over its contents. `source` is its path for the applied record. */
+static void add_file(struct apply_run *r, struct access_file f, const char *source)
 {
     struct kap_error err;
-    struct definition_source f = { .path = kap_asprintf("%s/%s", folder, name) };
-    f.id = kap_strndup(name, (size_t)(strrchr(name, '.') - name));
-    if (read_body(&f, true, &err) != KAP_OK || k->apply(c, &f, r, &err) != KAP_OK)
-        apply_report_failure(r, k->name, f.id, f.path, err.msg);
-    json_decref(f.body);
-    json_decref(f.unresolved);
-    kap_free(f.path);
-    kap_free(f.id);
+    const size_t n = strcspn(f.id, "@");
+    f.key = f.kind == &user_kind ? kap_strdup(f.id) : kap_asprintf("%.*s/%s", (int)n, f.id, f.id + n + (f.id[n] != 0));
+    if (read_body(&f, !sources_is_blind(&r->sources, f.kind->folder), &err) != KAP_OK ||
+        sources_check_owner(&r->sources, f.kind->folder, f.key, &err) != KAP_OK ||
+        f.kind->prepare(&f, source, r, &err) != KAP_OK)
+        f.error = kap_strdup(err.msg);
+    KAP_GROW(r->access_files, r->access_files_cap, r->naccess_files + 1);
+    r->access_files[r->naccess_files++] = f;
 }
 
 static bool is_yaml_or_json(const char *file_name)
@@ -603,27 +714,103 @@ static bool is_yaml_or_json(const char *file_name)
            kap_str_has_extension(name, ".json");
 }
 
-static void apply_folder(struct kap_client *c, const char *dir, const struct file_kind *kind, struct apply_run *r)
+static void read_folder(const char *dir, const struct file_kind *kind, struct apply_run *r)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, kind->folder);
     struct dirent **entries = NULL;
     const int n = scandir(folder, &entries, NULL, alphasort); /* `n` is negative if the folder is missing. */
     for (int k = 0; k < n; k++) {
-        if (is_yaml_or_json(entries[k]->d_name))
-            apply_file(c, kind, folder, entries[k]->d_name, r);
+        const char *name = entries[k]->d_name;
+        KAP_AUTO_FREE char *source = kap_asprintf("%s/%s", kind->folder, name);
+        if (is_yaml_or_json(name))
+            add_file(r,
+                     (struct access_file){ kap_asprintf("%s/%s", folder, name),
+                                           kap_strndup(name, (size_t)(strrchr(name, '.') - name)), .kind = kind },
+                     source);
         free(entries[k]);
     }
     free(entries);
 }
 
-void apply_access(struct kap_client *c, const char *dir, struct apply_run *r)
+void apply_read_access(const char *dir, const struct definitions *wanted, struct apply_run *r)
 {
-    apply_folder(c, dir, &(struct file_kind){ "config", "config", apply_config }, r);
-    apply_folder(c, dir, &(struct file_kind){ "user", "users", apply_user }, r);
+    json_auto_t *generated = json_copy(wanted->alertmanager.sections);
+    const char *id;
+    json_t *body;
+    read_folder(dir, &config_kind, r);
+    for (size_t i = 0; i < r->naccess_files; i++)
+        json_object_del(generated, r->access_files[i].id); /* A file replaces the section of alertmanager.yml. */
+    json_object_foreach(generated, id, body)
+        add_file(r,
+                 (struct access_file){ kap_strdup(wanted->alertmanager.path), kap_strdup(id), json_deep_copy(body),
+                                       .kind = &config_kind },
+                 ALERTMANAGER_FILE);
+    read_folder(dir, &user_kind, r);
 }
 
-void apply_people_and_schedules(struct kap_client *c, const char *dir, struct apply_run *r)
+void apply_free_access(struct apply_run *r)
 {
-    apply_folder(c, dir, &(struct file_kind){ "person", "people", apply_person }, r);
-    apply_folder(c, dir, &(struct file_kind){ "schedule", "schedules", apply_schedule }, r);
+    for (size_t i = 0; i < r->naccess_files; i++)
+        free_file(&r->access_files[i]);
+    kap_free(r->access_files);
+}
+
+/* --- Applying the files --- */
+
+/* Returns true unless the file's section has only one element, which all its handlers use. */
+static bool is_repeatable(const struct access_file *f)
+{
+    struct kap_config *config = NULL;
+    const struct kap_section *section = NULL;
+    struct kap_error ignored;
+    const bool has_one = apply_find_section(f->id, &config, &section, &ignored) == KAP_OK && !section->element_key;
+    kap_config_free(config);
+    return !has_one;
+}
+
+void apply_list_changed_sections(struct apply_run *r)
+{
+    json_auto_t *listed = json_object();
+    for (size_t i = 0; i < r->naccess_files; i++) {
+        const struct access_file *f = &r->access_files[i];
+        const struct source_history history = get_history(r, f);
+        const bool stays = history.keeps_edit || (history.is_same_file && !history.edit);
+        if (f->kind != &config_kind || f->error || stays)
+            continue;
+        if (json_is_false(json_object_get(f->body, "enabled")) && !is_repeatable(f))
+            json_array_append_new(r->disabled_sections, json_string(f->id));
+        else
+            json_object_setn_new(listed, f->id, strcspn(f->id, "@"), json_true());
+    }
+    for (void *it = json_object_iter(listed); it; it = json_object_iter_next(listed, it))
+        json_array_append_new(r->changed_sections, json_string(json_object_iter_key(it)));
+}
+
+/* Reports a file by its applied record alone, because the login may not see the server's definition. */
+static enum kap_status plan_blindly(const struct access_file *f, struct apply_run *r, struct kap_error *err)
+{
+    const struct source_history history = get_history(r, f);
+    const bool is_unknown = !sources_has_records(&r->sources);
+    if (!history.is_same_file)
+        KAP_TRY(f->kind == &user_kind ? check_user(f, err) : complete_config(f, true, err));
+    if (history.keeps_edit)
+        apply_report_edit(r, f->kind->name, f->id, &history, "");
+    else if (is_unknown || (history.is_same_file && !history.edit))
+        report_applied(r, f, false, NULL);
+    else
+        report_applied(r, f, !history.is_recorded, history.is_recorded ? APPLY_HIDDEN_DIFFERENCE : "");
+    r->uncompared += is_unknown;
+    return KAP_OK;
+}
+
+void apply_access(struct kap_client *c, struct apply_run *r)
+{
+    struct kap_error err;
+    for (size_t i = 0; i < r->naccess_files; i++) {
+        const struct access_file *f = &r->access_files[i];
+        const bool is_blind = sources_is_blind(&r->sources, f->kind->folder);
+        if (f->error || (is_blind ? plan_blindly(f, r, &err) : f->kind->apply(c, f, r, &err)) != KAP_OK)
+            apply_report_failure(r, f->kind->name, f->id, f->path, f->error ? f->error : err.msg);
+    }
+    report_users_without_files(r);
 }

@@ -10,6 +10,7 @@
  * script that an error refers to. */
 #include "alerts/handlers/handlers.h"
 #include "api/validation/validation.h"
+#include "definitions/alertmanager_file.h"
 #include "definitions/apply.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -214,6 +215,8 @@ struct check_run {
     /* The definitions of the files that are named as arguments. They are validated together at the end. */
     struct definitions files;
     size_t nerrors;
+    /* A valid Prometheus rule was among the definitions. */
+    bool has_promql;
 };
 
 static void report_file(struct check_run *r, const char *path, bool is_error, const char *message)
@@ -240,6 +243,8 @@ static void validate_definitions(struct check_run *r, const struct definitions *
                                              proposal);
     rules_shorten_findings(all, findings);
     size_t i;
+    for (i = 0; i < all->n; i++)
+        r->has_promql |= all->v[i].is_rule && !all->v[i].error;
     json_array_foreach(all->rules.warnings, i, finding)
     {
         const bool is_error = options.strict && !json_is_true(json_object_get(finding, "harmless"));
@@ -291,6 +296,7 @@ static void check_directory(struct check_run *r, const char *dir)
         report_file(r, dir, true, err.msg);
         return;
     }
+    alertmanager_file_add(&all, dir, NULL);
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
         if (all.nested_file[kind])
             report_file(r, all.nested_file[kind], options.strict, DEFINITIONS_IN_SUBFOLDER);
@@ -308,6 +314,9 @@ static void check_directory(struct check_run *r, const char *dir)
     }
     json_t *sections = json_array();
     check_folder(r, dir, "config", sections);
+    for (void *it = json_object_iter(all.alertmanager.sections); it;
+         it = json_object_iter_next(all.alertmanager.sections, it))
+        json_array_append_new(sections, json_stringn(json_object_iter_key(it), strcspn(json_object_iter_key(it), "@")));
     check_folder(r, dir, "users", NULL);
     validate_definitions(r, &all, sections);
     json_decref(sections);
@@ -434,6 +443,8 @@ static int check_paths(struct check_run *r, char **paths, size_t n)
     definitions_sort(&r->files);
     validate_definitions(r, &r->files, NULL);
     definitions_done(&r->files);
+    if (r->has_promql)
+        fputs("note: check does not parse PromQL; `kapacitor apply -plan` has the store do that\n", stderr);
     return r->nerrors > 0;
 }
 

@@ -55,6 +55,8 @@ void definitions_done(struct definitions *d)
         kap_free(d->nested_file[kind]);
     kap_free(d->rules.nested_file);
     json_decref(d->rules.warnings);
+    kap_free(d->alertmanager.path);
+    json_decref(d->alertmanager.sections);
     kap_free(d->v);
     *d = (struct definitions){ 0 };
 }
@@ -247,9 +249,26 @@ void definitions_add_file(struct definitions *all, enum definition_kind kind, co
         add_single_definition(all, kind, path);
 }
 
-/* Marks each definition as broken that has the same kind and ID as the one before it, so that the first file wins. The
- * set must be sorted. */
-static void refuse_duplicates(struct definitions *d)
+void definitions_add_generated(struct definitions *all, enum definition_kind kind, const char *id, const char *path,
+                               struct kap_str text)
+{
+    struct definition d = { kind, kap_strdup(id), kap_strdup(path) };
+    json_auto_t *handlers = NULL;
+    struct kap_error err;
+    enum kap_status st = kind == DEFINITION_HANDLER ? kap_handler_file_read(text, &handlers, &err)
+                                                    : kap_inhibition_read_file(kap_str(id), text, &d.body, &err);
+    if (handlers)
+        d.body = json_incref(json_array_get(handlers, 0));
+    if (st == KAP_OK)
+        st = secrets_insert_placeholders(&d, &err);
+    if (st == KAP_OK && kind == DEFINITION_HANDLER)
+        st = read_handler(d.body, &d.id, &err);
+    if (st != KAP_OK)
+        definition_mark_broken(&d, err.msg);
+    add_definition(all, d);
+}
+
+void definitions_refuse_duplicates(struct definitions *d)
 {
     for (size_t i = 1; i < d->n; i++) {
         KAP_AUTO_FREE char *why = kap_asprintf("another file defines the same %s: %s",
@@ -354,7 +373,7 @@ enum kap_status definitions_read(const char *dir, struct definitions *ret, struc
         return st;
     }
     definitions_sort(&all);
-    refuse_duplicates(&all);
+    definitions_refuse_duplicates(&all);
     *ret = all;
     return KAP_OK;
 }

@@ -15,7 +15,7 @@
  *      DIR/schedules/NAME.json|.yaml|.yml       a schedule of people who are on call
  *      DIR/silences/NAME.json|.yaml|.yml        a recurring silence
  *
- * A task without a status is enabled. */
+ * The client also reads DIR/alertmanager.yml (alertmanager_file.h). A task without a status is enabled. */
 #ifndef KAP_CMD_KAPACITOR_DEFINITIONS_H
 #define KAP_CMD_KAPACITOR_DEFINITIONS_H
 
@@ -56,6 +56,10 @@ struct definition {
     bool is_rule;
     /* The definition is not applied, because another one in its file has failed. */
     bool is_blocked;
+    /* `apply` may see only a part of the server's version, so it reads no secrets (apply_sources.h). */
+    bool is_blind;
+    /* The applied record shows that the server's version stays, or that it changes in a part that is not seen. */
+    bool is_settled, has_hidden_change;
     /* The body with its references to secrets, as the file has it (secrets.h). It is NULL if there are no
      * references. */
     json_t *unresolved_body;
@@ -71,13 +75,20 @@ struct definitions {
     bool has_folder[DEFINITION_KINDS];
     /* For each kind, the path of one file that was not read because it is in a subfolder, or NULL if there is none. */
     char *nested_file[DEFINITION_KINDS];
-    /* The same two facts for the folder of Prometheus rule files, and the warnings about those files. */
+    /* The same two facts for the folder of Prometheus rule files, and the warnings about those files and
+     * alertmanager.yml. */
     struct {
         bool has_folder;
         char *nested_file;
         /* An array of objects with the keys "place", "message" and "harmless", or NULL. */
         json_t *warnings;
     } rules;
+    /* The path of the directory's alertmanager.yml, and an object with the files of config/ that it stands for, by
+     * their names without extension. Both are NULL unless that file was read and is valid. */
+    struct {
+        char *path;
+        json_t *sections;
+    } alertmanager;
 };
 
 /* The message about a file in `nested_file`. To prune is to remove definitions that the directory lacks (`apply
@@ -87,6 +98,13 @@ struct definitions {
 /* Adds the definitions in one file. References to secrets become placeholders (secrets.h). A broken file is added as a
  * definition with an error. Call definitions_sort() after the last file. */
 void definitions_add_file(struct definitions *all, enum definition_kind kind, const char *path);
+/* Adds a handler or an inhibition that was generated from the file at `path`. `text` is what its own file would have.
+ */
+void definitions_add_generated(struct definitions *all, enum definition_kind kind, const char *id, const char *path,
+                               struct kap_str text);
+/* Marks each definition as broken that has the same kind and ID as the one before it, so that the first file wins. The
+ * set must be sorted. */
+void definitions_refuse_duplicates(struct definitions *d);
 /* Records the error in the definition, and drops its body. */
 void definition_mark_broken(struct definition *d, const char *why);
 /* Sorts the set by kind and then by ID, as definitions_find() requires. */

@@ -11,6 +11,7 @@
 #include "base/memory/mem.h"
 #include "base/system/files.h"
 #include "commands.h"
+#include "definitions/alertmanager_file.h"
 #include "definitions/apply.h"
 #include "definitions/export_services.h"
 #include "definitions/rules.h"
@@ -198,6 +199,20 @@ static enum kap_status collect_rule_files(struct export_run *r, struct kap_error
     return json_object_size(r->files) ? make_dir(folder, err) : KAP_OK;
 }
 
+/* Treats the server's definitions that come from the directory's alertmanager.yml like rules, which get no files. */
+static enum kap_status skip_routes(struct export_run *r, struct kap_error *err)
+{
+    struct definitions all;
+    KAP_TRY(definitions_read(r->dir, &all, err));
+    alertmanager_file_add(&all, r->dir, &r->on_server);
+    for (size_t i = 0; i < r->on_server.n; i++) {
+        const struct definition *file = definitions_find(&all, r->on_server.v[i].kind, r->on_server.v[i].id);
+        r->on_server.v[i].is_rule |= file && alertmanager_file_has(&all, file);
+    }
+    definitions_done(&all);
+    return KAP_OK;
+}
+
 /* Adds the files of the services that are new or have changed to `r->files`. An option that only the file has is kept,
  * because `apply` stores no override for an option that has the wanted value already. */
 static enum kap_status collect_service_files(struct export_run *r, struct kap_error *err)
@@ -228,6 +243,7 @@ static enum kap_status write_files(struct export_run *r, struct kap_error *err)
     }
     KAP_TRY(definitions_read(r->dir, &r->in_directory, err));
     KAP_TRY(collect_rule_files(r, err));
+    KAP_TRY(skip_routes(r, err));
     KAP_TRY(secrets_export(r->dir, options.secrets, &r->in_directory, &r->on_server, &r->services, err));
     KAP_TRY(collect_service_files(r, err));
     for (size_t i = 0; i < r->on_server.n; i++)

@@ -173,3 +173,17 @@ char *file_errors_explain(const char *path, const char *message)
         append_place(path, &out);
     return kap_strdup(kap_buf_str(&out).p);
 }
+
+bool file_errors_is_accepted(struct kap_str text, size_t line)
+{
+    const struct kap_str comment = KAP_STR("# kapacitor-accept");
+    for (size_t number = 1; number <= line && text.n; number++) {
+        const char *end = memchr(text.p, '\n', text.n);
+        const size_t n = end ? (size_t)(end - text.p) + 1 : text.n;
+        if (number == line ? memmem(text.p, n, comment.p, comment.n) != NULL
+                           : number + 1 == line && kap_str_has_prefix(kap_str_trim(kap_strn(text.p, n)), comment))
+            return true;
+        text = kap_strn(text.p + n, text.n - n);
+    }
+    return false;
+}

@@ -4,6 +4,7 @@
 #include "base/memory/mem.h"
 #include "client/program.h"
 #include "definitions/definitions.h"
+#include "definitions/alertmanager_file.h"
 #include "tasks/prometheus_rules/rule_files.h"
 
 #include <dirent.h>
@@ -20,6 +21,9 @@ enum kap_status definitions_check_layout(const char *dir, struct kap_error *err)
         if (access(folder, F_OK) == 0)
             return KAP_OK;
     }
+    KAP_AUTO_FREE char *routes = kap_asprintf("%s/" ALERTMANAGER_FILE, dir);
+    if (access(routes, F_OK) == 0)
+        return KAP_OK;
     return kap_fail(err, KAP_EINVAL,
                     "it has none of the folders tasks, templates, rules, handlers, inhibitions, people, schedules, "
                     "silences, heartbeats, users and config");

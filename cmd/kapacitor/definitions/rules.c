@@ -8,6 +8,7 @@
 #include "base/encoding/yaml.h"
 #include "base/memory/mem.h"
 #include "client/program.h"
+#include "definitions/file_errors.h"
 #include "definitions/findings.h"
 #include "lang/lambda/regex.h"
 #include "server/registry.h"
@@ -53,6 +54,8 @@ void rules_add_file(struct definitions *all, const char *path)
         all->rules.warnings = json_array();
     for (size_t i = 0; i < file.nwarnings; i++) {
         const struct kap_rule_warning *w = &file.warnings[i];
+        if (file_errors_is_accepted(kap_buf_str(&text), w->line))
+            continue;
         KAP_AUTO_FREE char *location = kap_asprintf("%s:%zu", path, w->line);
         json_array_append_new(all->rules.warnings, json_pack("{s:s, s:s, s:b}", "place", location, "message", w->text,
                                                              "harmless", w->is_harmless));
@@ -129,7 +132,8 @@ static json_t *copy_query(const struct definition *d)
     return query;
 }
 
-json_t *rules_check_expressions(struct kap_client *c, const struct definitions *all, const struct definitions *server)
+json_t *rules_check_expressions(struct kap_client *c, const struct definitions *all, const struct definitions *server,
+                                bool checks_series)
 {
     json_t *expressions = json_object(), *stores = json_object();
     json_t *proposal = json_pack("{s:o}", "expressions", expressions);
@@ -148,6 +152,8 @@ json_t *rules_check_expressions(struct kap_client *c, const struct definitions *
     if (json_object_size(stores))
         json_object_set(proposal, "stores", stores);
     json_decref(stores);
+    if (checks_series)
+        json_object_set_new(proposal, "series", json_true());
     json_t *findings = json_object_size(expressions) ? findings_fetch(c, proposal) : NULL;
     json_decref(proposal);
     return findings;

@@ -24,8 +24,9 @@ bool rules_have_error(const struct definitions *all);
 bool rules_are_complete(const struct definitions *all);
 /* Has the server check each PromQL expression in `all` that differs from the one in its own definitions, `server`. The
  * server passes them to its metrics store, such as Prometheus, which alone can parse them. Returns the findings, which
- * the caller owns, or NULL if no expression is new. */
-json_t *rules_check_expressions(struct kap_client *c, const struct definitions *all, const struct definitions *server);
+ * the caller owns, or NULL if no expression is new. With `checks_series`, new selectors without series get warnings. */
+json_t *rules_check_expressions(struct kap_client *c, const struct definitions *all, const struct definitions *server,
+                                bool checks_series);
 /* Edits the findings about rules in place. Removes their line and character, which refer to the generated scripts, and
  * keeps only one copy of a warning that several rules share. */
 void rules_shorten_findings(const struct definitions *all, json_t *findings);

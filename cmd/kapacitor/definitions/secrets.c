@@ -10,6 +10,7 @@
 #include "base/memory/mem.h"
 #include "base/network/url.h"
 #include "config/definitions/references.h"
+#include "oncall/calendars/calendar_source.h"
 #include "server/audit/hide.h"
 #include "tasks/load_directory/compare.h"
 
@@ -42,21 +43,15 @@ enum kap_status secrets_insert_placeholders(struct definition *d, struct kap_err
     return resolve_body(d, NULL, err);
 }
 
-void secrets_resolve_all(struct definitions *all)
+void secrets_resolve(struct definition *d)
 {
-    for (size_t i = 0; i < all->n; i++) {
-        struct definition *d = &all->v[i];
-        struct kap_error err;
-        if (!d->unresolved_body || d->error)
-            continue;
-        json_decref(d->body);
-        d->body = json_deep_copy(d->unresolved_body);
-        if (resolve_body(d, d->path, &err) != KAP_OK) {
-            d->error = kap_strdup(err.msg);
-            json_decref(d->body);
-            d->body = NULL;
-        }
-    }
+    struct kap_error err;
+    if (!d->unresolved_body || d->error)
+        return;
+    json_decref(d->body);
+    d->body = json_deep_copy(d->unresolved_body);
+    if (resolve_body(d, d->path, &err) != KAP_OK)
+        definition_mark_broken(d, err.msg);
 }
 
 /* Masks the secrets in two versions of a definition, of which the second may be NULL. */
@@ -78,6 +73,48 @@ json_t *secrets_mask_values(const struct definition *d)
     json_t *versions[2] = { json_deep_copy(d->body), NULL };
     mask_versions(d->kind, versions);
     return versions[0];
+}
+
+json_t *secrets_mask_file(const struct definitions *all, const struct definition *d)
+{
+    const struct definition *tmpl = definitions_find(all, DEFINITION_TEMPLATE,
+                                                     kap_json_get_cstr(d->body, "template-id"));
+    json_t *versions[2] = { json_deep_copy(d->body), NULL };
+    /* The template's script says which of the task's vars are secret. */
+    const bool borrows_script = tmpl && !json_object_get(d->body, "script");
+    if (borrows_script)
+        json_object_set_new(versions[0], "script", json_deep_copy(json_object_get(tmpl->body, "script")));
+    mask_versions(d->kind, versions);
+    if (borrows_script)
+        json_object_del(versions[0], "script");
+    return versions[0];
+}
+
+json_t *secrets_hide_as_from_reader(const struct definition *d)
+{
+    KAP_AUTO_BUF struct kap_buf calendar = { 0 };
+    json_t *visible = json_deep_copy(d->body), *contacts = json_object_get(visible, "contacts");
+    if (d->template_script)
+        json_object_set_new(visible, "script", json_deep_copy(d->template_script));
+    if (d->kind <= DEFINITION_TASK)
+        kap_rule_hide_secrets(visible);
+    if (d->template_script)
+        json_object_del(visible, "script");
+    if (d->kind == DEFINITION_HANDLER && json_object_get(visible, "options"))
+        json_object_set_new(visible, "options", json_object());
+    for (size_t i = 0; i < json_array_size(contacts); i++)
+        json_object_set_new(json_array_get(contacts, i), "options", json_object());
+    if (json_is_string(json_object_get(visible, "calendar"))) {
+        kap_calendar_source_hide(kap_json_get_str(visible, "calendar"), &calendar);
+        json_object_set_new(visible, "calendar", kap_json_tree_str(kap_buf_str(&calendar)));
+    }
+    return visible;
+}
+
+bool secrets_has_hidden_parts(const struct definition *d)
+{
+    json_auto_t *visible = secrets_hide_as_from_reader(d);
+    return d->unresolved_body || !json_equal(visible, d->body);
 }
 
 bool secrets_is_masked(const json_t *value)

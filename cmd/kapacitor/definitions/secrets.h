@@ -2,7 +2,7 @@
  *
  * A file may have a "reference" in place of a secret string: {"secret-file": PATH} or {"secret-env": NAME}
  * (config/definitions/references.h). Reading a directory reads no secret. The `body` of such a definition has
- * placeholders until secrets_resolve_all() is called, and its `unresolved_body` keeps the references. */
+ * placeholders until secrets_resolve() is called, and its `unresolved_body` keeps the references. */
 #ifndef KAP_CMD_KAPACITOR_SECRETS_H
 #define KAP_CMD_KAPACITOR_SECRETS_H
 
@@ -15,8 +15,8 @@ bool secrets_has_references(const struct definition *d);
 /* Replaces the references in a body that has just been read by placeholders, and keeps the original in
  * `unresolved_body`. A placeholder is a text that stands in for the secret until that is read. */
 enum kap_status secrets_insert_placeholders(struct definition *d, struct kap_error *err);
-/* Reads the secrets of all references into the bodies. A definition whose secret cannot be read gets an error. */
-void secrets_resolve_all(struct definitions *all);
+/* Reads the secrets of all references into the body. The definition gets an error if one cannot be read. */
+void secrets_resolve(struct definition *d);
 /* Returns true if the file's definition `wanted` is equivalent to the server's `current`. Otherwise appends the
  * differences to `diff`, like definition_is_same(). That text hides, on both sides, the secret options, the keys in
  * URLs, and the values for which the file has references. */
@@ -30,6 +30,12 @@ void secrets_describe_contact_change(const json_t *wanted, const json_t *current
 /* Returns a new copy of the body in which a fixed text, the "mask", replaces each secret: the options that handlers and
  * nodes declare secret, and the URL of a calendar. */
 json_t *secrets_mask_values(const struct definition *d);
+/* Does the same for a definition of the directory `all`, whose template says which vars of a task are secret. */
+json_t *secrets_mask_file(const struct definitions *all, const struct definition *d);
+/* Returns a new copy of the body as the server would show it to a user who may only read. */
+json_t *secrets_hide_as_from_reader(const struct definition *d);
+/* Returns true if such a user cannot see all of the definition. */
+bool secrets_has_hidden_parts(const struct definition *d);
 /* Returns true if a value from secrets_mask_values() is the mask. */
 bool secrets_is_masked(const json_t *value);
 /* Returns true if the value is a URL that may contain a login or a key. */

@@ -65,8 +65,9 @@ class PageEffects(unittest.TestCase):
     def plan(self, changes, effect='lost'):
         """Returns the IDs of the alerts that have the effect, and the messages as one text."""
         done = self.apply(changes, '-plan', '-json')
-        self.assertEqual(done.returncode, 0, done.stderr)
-        groups = json.loads(done.stdout).get('pages', {}).get(effect, [])
+        pages = json.loads(done.stdout).get('pages', {})
+        self.assertEqual(done.returncode, 3 if any(group['blocks-apply'] for group in pages.get('lost', [])) else 0, done.stderr)
+        groups = pages.get(effect, [])
         return {alert['id'] for group in groups for alert in group['alerts']}, '\n'.join(group['message'] for group in groups)
 
     def test_changes_that_stop_pages_name_the_alerts_and_the_cause(self):
@@ -113,7 +114,7 @@ class PageEffects(unittest.TestCase):
         ]
         for changes in cases:
             with self.subTest(changes=changes):
-                done = self.apply(changes, '-plan', '-fail-on-lost-pages')
+                done = self.apply(changes, '-plan')
                 self.assertEqual(done.returncode, 0, done.stderr)
                 self.assertNotIn(' would ', done.stderr)
 
@@ -174,19 +175,30 @@ class PageEffects(unittest.TestCase):
                 plan = self.server.post('/definitions/plan', {'silences': {silence: change}})
                 self.assertEqual({alert['id'] for group in plan['gained'] for alert in group['alerts']}, {'disk:pg7'})
 
-    def test_only_the_flag_changes_the_exit_code(self):
-        typo, wider = {'handlers/page.json': {'match': '"team" == \'DB\''}}, {'handlers/page.json': {'match': 'level() == CRITICAL'}}
+    def test_a_lost_page_is_refused_unless_the_flag_allows_it(self):
+        wider = {'handlers/page.json': {'match': 'level() == CRITICAL'}}
         self.assertEqual(self.plan(wider, 'gained'), ({'disk:web1'}, '1 alert would newly page: ops/page is notified'))
-        self.assertEqual(self.apply(wider, '-plan', '-fail-on-lost-pages').returncode, 0)
         self.assertIn('cannot know whether the edited task disk still fires', self.apply({'tasks/disk.tick': DISK.replace('90', '900')}, '-plan').stderr)
-        self.assertEqual(self.apply(typo, '-fail-on-lost-pages').returncode, 2)
-        for flags, code in (('-plan', '-fail-on-lost-pages'), 3), (('-plan',), 0), ((), 0):
+        typo = {'handlers/page.json': {'match': '"team" == \'DB\''}, 'config/smtp.json': {'from': 'new@example.org'}, 'people/eva.json': self.site['people/ann.json']}
+        for flags, code in (('-plan',), 3), ((), 3), (('-plan', '-allow-lost-pages'), 0), (('-allow-lost-pages',), 0):
+            self.assertEqual(self.server.get('/alerts/topics/ops/handlers/page')['match'], CRITICAL_DB)
+            self.assertNotIn('new@example.org', json.dumps(self.server.get('/config/smtp')))
+            self.assertEqual(self.server.request('GET', '/kapacitor/v1/oncall/people/eva')[0], 404)
             done = self.apply(typo, *flags)
             self.assertEqual(done.returncode, code)
             self.assertIn('warning: 2 alerts would no longer page', done.stderr)
             self.assertIn('disk:pg7 (CRITICAL)', done.stderr)
             self.assertNotIn('disk:pg7', done.stdout)
             self.assertIn(' 0 failed', done.stdout)
+        self.assertIn('DB', self.server.get('/alerts/topics/ops/handlers/page')['match'])
+
+    def test_removing_a_rule_or_a_chat_is_only_a_warning(self):
+        for changes, code in (({'tasks/disk.tick': None}, 0), ({'tasks/load.json': {'status': 'disabled'}}, 0), ({'handlers/chat.json': None}, 0),
+                              ({'tasks/disk.tick': None, 'handlers/page.json': None}, 3),
+                              ({'tasks/disk.tick': DISK.replace("'ops'", "'opps'")}, 3), ({'schedules/db.json': None}, 3)):
+            with self.subTest(changes=changes):
+                done = self.apply(changes, '-plan')
+                self.assertEqual((done.returncode, 'would no longer' in done.stderr), (code, True), done.stderr)
 
     def test_inline_handlers_and_heartbeats_count(self):
         self.site['tasks/inline.tick'] = DISK.replace("id('disk:", "id('inline:").replace(".topic('ops')", f".post('{self.hook('chat')['options']['url']}')")
@@ -203,7 +215,7 @@ class PageEffects(unittest.TestCase):
         calendar.write_text('BEGIN:VCALENDAR\nVERSION:2.0\nBEGIN:VEVENT\nUID:1\nDTSTART:20200101T000000Z\nDTEND:20990101T000000Z\nSUMMARY:ben\n'
                             'END:VEVENT\nEND:VCALENDAR\n')
         self.site['schedules/db.json'] = {'calendar': str(calendar), 'steps': [{'notify': 'on-call'}]}
-        done = self.apply({}, '-plan', '-fail-on-lost-pages')
+        done = self.apply({}, '-plan')
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn('cannot know who is on call in the schedule db', done.stderr)
         self.assertEqual(self.apply({}).returncode, 0)
@@ -228,7 +240,7 @@ class PageEffects(unittest.TestCase):
             for name, content in (arg for arg in args if isinstance(arg, tuple)):
                 pathlib.Path(folder, name).write_text(content if isinstance(content, str) else json.dumps(content))
             output = self.server.client('kapacitor', *(pathlib.Path(folder, arg[0]) if isinstance(arg, tuple) else arg for arg in args))[1]
-        self.assertEqual(self.apply({}).returncode, 0)
+        self.assertEqual(self.apply({}, '-overwrite').returncode, 0)
         return output
 
     def test_other_commands_warn_of_lost_pages(self):

@@ -55,7 +55,7 @@ export const FileWarning = ({ noun, file }: { noun: string; file: string | undef
   file ? (
     <Warning>
       <span>
-        This {noun} comes from the file <b>{file}</b>. The next apply or reload undoes changes made here: change the file, too.
+        This {noun} comes from the file <b>{file}</b>. The next apply or reload may undo changes made here: change the file, too.
       </span>
     </Warning>
   ) : null
