@@ -1,6 +1,6 @@
 /* The command `kapacitor test`, which runs task tests from local files, without a server. A test file (NAME.test.yaml)
  * has cases with sample data and the expected results. This file finds the test files, has
- * tasks/offline/test/task_test.h run each of them, and prints the summary. */
+ * tasks/offline/test/task_test.h or route_tests.h run each of them, and prints the summary. */
 #include "base/time/clock.h"
 #include "base/memory/mem.h"
 #include "client/output/terminal.h"
@@ -11,6 +11,7 @@
 #include "alerts/handlers/handlers.h"
 #include "site_config.h"
 #include "tasks/offline/test/task_test.h"
+#include "tasks/route_tests.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -101,6 +102,8 @@ static enum kap_status run_cases(const char *path, struct kap_buf *out, struct k
 {
     struct kap_registry registry = *options.registry;
     struct kap_task_test_options for_file = options;
+    if (route_tests_recognize_file(path))
+        return route_tests_run_file(path, &options, out, ret, err);
     if (!config_path) {
         struct site_config site;
         KAP_TRY(site_config_find(path, &site, err));
