@@ -5,13 +5,14 @@
  * changed its level (level_changes.h). The changes of each alert are paired across the sides by time and level. A pair
  * that disagrees, or a change without a partner, is a "difference". Where possible, the definitions of the tasks on
  * both sides supply its reason. With -collect, the command instead polls a server that keeps no history, and writes
- * such a file. */
+ * such a file. If the first side is an Alertmanager, compare_alertmanager.h takes over. */
 #include "base/time/clock.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
 #include "base/network/url.h"
+#include "alerts/compare_alertmanager.h"
 #include "alerts/level_changes.h"
 #include "client/output/table.h"
 #include "commands.h"
@@ -39,8 +40,9 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "collect", &collect,
       "Do not compare: write the changes of a server's alerts to this file until interrupted. For a Kapacitor of "
       "InfluxData, which keeps no history." },
-    { KAP_FLAG_STRING, "every", &every, "With -collect: how often the server is asked. Default: 10s." },
-    { KAP_FLAG_STRING, "for", &collect_for, "With -collect: end after this time." },
+    { KAP_FLAG_STRING, "every", &every,
+      "With -collect or an Alertmanager: how often the server is asked. Default: 10s." },
+    { KAP_FLAG_STRING, "for", &collect_for, "With -collect or an Alertmanager: end after this time." },
     KAP_JSON_FLAG,
     { 0 },
 };
@@ -533,6 +535,19 @@ static int run_collect(const char *url)
     return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 
+static int run_trial(const char *alertmanager_url, const char *kapacitor_url)
+{
+    struct alertmanager_trial trial = { alertmanager_url, kapacitor_url };
+    struct kap_error err;
+    if (last)
+        return kap_command_usage_error("An Alertmanager keeps no history, so use -for in place of -last.");
+    if (read_duration("every", every, DEFAULT_EVERY_NS, &trial.every_ns, &err) != KAP_OK ||
+        read_duration("for", collect_for, 0, &trial.for_ns, &err) != KAP_OK ||
+        read_duration("near", near, DEFAULT_NEAR_NS, &trial.near_ns, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    return compare_with_alertmanager(&trial);
+}
+
 static int run_compare(struct kap_client *client, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
@@ -545,6 +560,8 @@ static int run_compare(struct kap_client *client, const struct kap_command *self
         return n == 1 ? run_collect(args[0]) : kap_command_usage_error("Must name the server");
     if (n != 2)
         return kap_command_usage_error("Must name two servers, or files");
+    if (kap_url_is_http(kap_str(args[0])) && compare_is_alertmanager(args[0]))
+        return run_trial(args[0], args[1]);
     enum kap_status st = read_duration("last", last, DEFAULT_LAST_NS, &last_ns, &err);
     if (st == KAP_OK)
         st = read_duration("near", near, DEFAULT_NEAR_NS, &c.near_ns, &err);
