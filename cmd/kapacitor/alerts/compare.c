@@ -524,6 +524,8 @@ static int run_collect(const char *url)
     struct kap_client *c = NULL;
     struct kap_error err;
     int64_t every_ns, for_ns;
+    if (compare_is_alertmanager(url))
+        return kap_command_usage_error("An Alertmanager needs no -collect: name both servers, and add -for.");
     enum kap_status st = read_duration("every", every, DEFAULT_EVERY_NS, &every_ns, &err);
     if (st == KAP_OK)
         st = read_duration("for", collect_for, 0, &for_ns, &err);

@@ -48,6 +48,7 @@ class Trial(GitSite):
 
     def test_it_finds_the_planted_differences_and_no_others(self):
         self.assertIn('nothing is proven', self.compare(3).stderr)
+        self.assertIn('name both servers', self.run_client('server', 'compare', '-collect', self.site / 'f', self.old.url, user=None, code=2).stderr)
         for name, labels in ALERTS.items():
             self.post_alert(name, **labels)
             self.post_to_old('/api/v2/alerts', [{'labels': {'alertname': name, **labels}}])
