@@ -8,16 +8,16 @@
 #include "config/definitions/versions.h"
 
 const struct kap_tracked_folder kap_tracked_folders[] = {
-    { "handlers", KAP_DEFINITION_HANDLER, "", true },
-    { "heartbeats", KAP_DEFINITION_HEARTBEAT, "", true },
-    { "people", KAP_DEFINITION_ON_CALL, "person/", true },
-    { "schedules", KAP_DEFINITION_ON_CALL, "schedule/", true },
-    { "tasks", KAP_DEFINITION_TASK, "" }, /* A task stores the source that the console shows itself. */
-    { "templates", KAP_DEFINITION_TEMPLATE, "" },
-    { "inhibitions", KAP_DEFINITION_INHIBITION, "" },
-    { "silences", KAP_DEFINITION_SILENCE, "" },
-    { "config", KAP_DEFINITION_CONFIG, "" },
-    { "users", KAP_DEFINITION_USER, "" },
+    { "handlers", "", KAP_DEFINITION_HANDLER, true },
+    { "heartbeats", "", KAP_DEFINITION_HEARTBEAT, true },
+    { "people", "person/", KAP_DEFINITION_ON_CALL, true },
+    { "schedules", "schedule/", KAP_DEFINITION_ON_CALL, true },
+    { "tasks", "", KAP_DEFINITION_TASK }, /* A task stores the source that the console shows itself. */
+    { "templates", "", KAP_DEFINITION_TEMPLATE },
+    { "inhibitions", "", KAP_DEFINITION_INHIBITION },
+    { "silences", "", KAP_DEFINITION_SILENCE },
+    { "config", "", KAP_DEFINITION_CONFIG },
+    { "users", "", KAP_DEFINITION_USER },
     { 0 },
 };
 

@@ -25,9 +25,9 @@ enum { KAP_SOURCE_BYTES = 512 }; /* The maximum length of a source. */
 
 struct kap_tracked_folder {
     const char *name;
-    enum kap_definition_kind kind;
     /* The text in front of the ID under which the registry stores a definition of this folder. */
     const char *prefix;
+    enum kap_definition_kind kind;
     /* The API shows the sources and versions of these definitions. The others only have applied records. */
     bool is_shown;
 };
