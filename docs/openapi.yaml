@@ -1003,7 +1003,8 @@ paths:
                 heartbeats: {type: object}
                 people: {type: object}
                 schedules: {type: object}
-                expressions: {type: object, description: PromQL by the IDs of tasks. Its store checks it; this needs the permission api.}
+                expressions: {type: object, description: PromQL by the IDs of tasks. Its store checks it.}
+                series: {type: boolean, description: Also warn of new selectors in these expressions that have no series.}
                 stores: {type: object, description: The names of stores by the IDs of those tasks that do not use the default store.}
                 complete: {type: array, items: {type: string}, description: Kinds of which no other definitions will exist.}
                 configures: {type: array, items: {type: string}, description: Sections of the configuration that will change.}
@@ -1039,6 +1040,95 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/definitions/applied:
+    get:
+      operationId: listAppliedFiles
+      tags: [tasks]
+      summary: List the definitions that kapacitor apply has stored, and who has changed them since.
+      responses:
+        '200':
+          description: The definitions.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [applied, may-change]
+                properties:
+                  applied: {type: object, description: 'By folder and ID, the file and the owner, and after a change the edit, with its user and time if they are known.'}
+                  may-change: {type: object, description: 'For each folder, whether the caller may change its definitions and see their secrets.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    patch:
+      operationId: recordAppliedFiles
+      tags: [tasks]
+      summary: Record the files of up to 1,000 definitions. Unknown definitions, and folders that the caller may not change, are skipped.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, description: 'By folder and ID, the texts file, owner, digest and secrets. The client chooses how it makes the last two.'}
+      responses:
+        '204': {description: They are stored.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/definitions/compare:
+    post:
+      operationId: compareAppliedFiles
+      tags: [tasks]
+      summary: Compare the digests of files with the recorded ones.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, description: 'By folder and ID, the texts digest and secrets.'}
+      responses:
+        '200':
+          description: The results.
+          content:
+            application/json:
+              schema: {type: object, description: 'By folder and ID, same-file and same-secrets. The latter is false unless the caller may change the folder.'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/definitions/compare/config:
+    post:
+      operationId: compareOptions
+      tags: [tasks]
+      summary: Name the options of an element of the configuration that have other values, also if they are secret.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [section, options], properties: {section: {type: string}, element: {type: string}, options: {type: object}}}
+      responses:
+        '200':
+          description: The names.
+          content:
+            application/json:
+              schema: {type: object, required: [different], properties: {different: {type: array, items: {type: string}}}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/definitions/compare/password:
+    post:
+      operationId: comparePassword
+      tags: [tasks]
+      summary: Say whether a user has this password.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [name, password], properties: {name: {type: string}, password: {type: string}}}
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {type: object, required: [same], properties: {same: {type: boolean}}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/definitions/plan:
     post:
       operationId: planDefinitions
@@ -1060,6 +1150,7 @@ paths:
                 silences: {type: object}
                 heartbeats: {type: object}
                 configures: {type: array, items: {type: string}, description: Sections of the configuration that will change. Their services are assumed to work.}
+                disables: {type: array, items: {type: string}, description: Sections whose services will be switched off.}
       responses:
         '200':
           description: The effects. A change that the server would refuse has none.
@@ -1074,6 +1165,7 @@ paths:
                   lost: {type: array, items: {$ref: '#/components/schemas/PageEffect'}}
                   gained: {type: array, items: {$ref: '#/components/schemas/PageEffect'}}
                   unknown: {type: array, items: {type: string}, description: What the plan cannot know about these changes.}
+                  also-posted: {type: array, items: {type: string}, description: The changed tasks that have an open alert which is also posted.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -5132,6 +5224,9 @@ components:
         kind: {type: string}
         notified: {type: boolean}
         detail: {type: string, description: 'Why it is not notified, or the people of its schedule.'}
+        matches: {type: boolean, description: 'Its conditions select the alert, even if it is not notified.'}
+        broken: {type: boolean, description: 'It matches, but its service or schedule cannot notify anybody.'}
+        receiver: {type: string, description: 'The setting receiver of the handler, if it has one.'}
     OpsgenieAlert:
       type: object
       required: [message]
@@ -6445,6 +6540,7 @@ components:
       required: [message, count, alerts]
       properties:
         message: {type: string, description: 'What happens to the alerts, and why.'}
+        blocks-apply: {type: boolean, description: 'They lose their last person or incident service, although their rules stay.'}
         count: {type: integer}
         alerts:
           type: array

@@ -176,7 +176,8 @@ static const struct kap_syntax administration[] = {
       .values = "debug|info|error" },
     { "server compare", "List the alerts in which two servers differ, and why.", "URL|FILE URL | -collect FILE URL",
       "http://old:9092 http://new:9092", "compare", NULL, "<files>",
-      "FILE was written by -collect, or by a handler of the kind log. The exit code is 3 if alerts differ." },
+      "FILE was written by -collect, or by a handler of the kind log. The first URL may be an Alertmanager's. The "
+      "exit code is 3 if alerts differ." },
     { "user", "List, add, change and delete users." },
     { "user list", "List users.", "[PATTERN...]", "", NULL, "json", "<users>" },
     { "user add", "Create a user.", "NAME", "ann -permission api", NULL, "type permission", NULL, PASSWORD },

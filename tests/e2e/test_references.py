@@ -126,7 +126,7 @@ class Files(unittest.TestCase):
 
         (self.dir / 'silences/nights.yaml').unlink()
         self.write({'silences/backup.yaml': 'tags: {rack: 07}\nwindows: [{days: sun, from: "02:00", to: "04:00"}]\nlevels: [INFO, WARNING]\n'})
-        report = self.run_client('apply', '-prune', 'site')
+        report = self.run_client('apply', '-prune', '-overwrite', 'site')
         self.assertTrue(report.startswith('~ silence backup\n      zone: Europe/Berlin -> (none)\n~ task cpu\n'), report)
         self.assertIn('- silence nights\n', report)
         self.assertEqual({s['id']: s.get('tags') for s in server.get('/alerts/silences')['silences']}, {'deploy': None, 'backup': {'rack': '07'}})

@@ -55,8 +55,10 @@ sources += files(
     'offline/recordings.c',
     'offline/replays.c',
     'plan/alert_entries.c',
+    'plan/applied_files.c',
     'plan/draft_site.c',
     'plan/page_effects.c',
     'plan/past_alerts.c',
     'plan/plan_route.c',
+    'plan/selectors.c',
 )
