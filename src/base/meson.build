@@ -47,6 +47,7 @@ sources += files(
     'numbers/size.c',
     'numbers/uuid.c',
     'system/cgroup.c',
+    'system/file_stamp.c',
     'system/files.c',
     'system/memory_size.c',
     'system/processors.c',

@@ -4,6 +4,7 @@
 #include "base/memory/mem.h"
 #include "base/text/text.h"
 #include "config/internal.h"
+#include "config/secret_files.h"
 
 #define FILE_KEY_SUFFIX "-file"
 
@@ -126,4 +127,17 @@ enum kap_status kap_config_read_secret(const struct kap_config *c, const struct 
         KAP_TRY(parse_table(c->arena, *ret, ret, err));
     (*ret)->file = kap_str(name);
     return KAP_OK;
+}
+
+void kap_config_each_secret_file(const struct kap_config *c, void (*fn)(void *ctx, const char *path, bool was_empty),
+                                 void *ctx)
+{
+    for (const struct kap_config_state *s = c->states; s < c->states + c->nstates; s++) {
+        const size_t nprops = kap_config_count_props(s->def);
+        for (size_t i = 0; i < s->n * nprops; i++) {
+            const struct kap_toml *v = s->given_values[i / nprops][i % nprops];
+            if (v && v->file.n)
+                fn(ctx, v->file.p, v->s.n == 0 && v->nitems == 0 && v->npairs == 0);
+        }
+    }
 }

@@ -594,6 +594,7 @@ static void start_tasks(struct kap_daemon *d)
 static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
 {
     set_malloc_thresholds();
+    kap_daemon_stamp_files(d);
     kap_cluster_clock_init(&d->time, &kap_clock_system);
     kap_daemon_register_part(d, KAP_PART_WATCHDOG);
     KAP_TRY(kap_watchdog_new(&d->watchdog, err));
@@ -655,6 +656,7 @@ static void close_all(struct kap_daemon *d)
     kap_loop_free(d->loop);
     if (d->is_identity_open)
         kap_identity_close(&d->identity);
+    json_decref(d->reload.load_secrets);
     kap_free(d->checkpoint_dir);
     kap_free(d->data_dir);
 }

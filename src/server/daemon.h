@@ -20,7 +20,7 @@ enum kap_status kap_daemon_restore(const struct kap_config *config, struct kap_r
 enum kap_status kap_daemon_import(const struct kap_config *config, const char *file, struct kap_error *err);
 /* Allows a single server to start without the definitions that it has lost through damage to catalog.db. */
 enum kap_status kap_daemon_accept_loss(const struct kap_config *config, struct kap_error *err);
-/* Called at SIGHUP to read the configuration again and to reopen the log file. The caller owns *ret. */
+/* Called at a reload to read the configuration again and to reopen the log file. The caller owns *ret. */
 typedef enum kap_status (*kap_daemon_reload_fn)(void *ctx, struct kap_config **ret, struct kap_error *err);
 /* Runs the server, and returns after SIGTERM or SIGINT has stopped it. A second such signal ends the process at once,
  * without waiting for work in progress. `config` is borrowed until the function returns. If the start fails, the error

@@ -6,6 +6,7 @@
  *   daemon.c          creates the parts in order, and runs the loop
  *   daemon_wiring.c   callbacks through which lower layers call higher ones
  *   daemon_setup.c    creates the first admin, and loads the definitions of the [load] directory
+ *   daemon_reload.c   reads the configuration and the certificates again, on request or when their files change
  *   daemon_signals.c  SIGHUP, SIGTERM and SIGINT
  *   daemon_stats.c    statistics of the parts
  *   daemon_stop.c     the orderly stop while the loop still runs, and its deadlines
@@ -84,6 +85,29 @@ struct kap_daemon_stop {
     _Atomic unsigned next_worker;
 };
 
+/* A set of files whose changes the server notices. The stamps are those of base/system/file_stamp.h. */
+struct kap_watched_files {
+    /* The stamp that the files had when they were last read, with or without success. */
+    _Atomic uint64_t read_stamp;
+    /* The stamp at the latest check. Only the setup timer uses it. */
+    uint64_t seen_stamp;
+};
+
+/* The state of reloading (daemon_reload.c, daemon_setup.c). */
+struct kap_daemon_reload {
+    /* The latest valid configuration, without overrides. It lives as long as the overrides do. */
+    _Atomic(const struct kap_config *) config;
+    struct kap_watched_files certificates, secrets, config_file, load_directory;
+    /* The paths of the secrets that the files of the load directory refer to, as keys. Only the setup timer uses it. */
+    json_t *load_secrets;
+    /* The monotonic time of the next check of the files. Only the setup timer uses it. */
+    int64_t next_check_ns;
+    /* The number of requests for the setup so far. */
+    _Atomic uint64_t setup_requests;
+    /* How many of them the setup timer has served. It is changed under the lock "server/setup". */
+    _Atomic uint64_t served_requests;
+};
+
 /* The parts of the server. Most are named after their field in struct kap_daemon. The order here has no meaning;
  * daemon_parts.c says how each one is ended. */
 enum kap_part {
@@ -142,9 +166,10 @@ enum kap_part {
 struct kap_daemon {
     /* The configuration as it was at the start. Borrowed. */
     const struct kap_config *config;
-    /* Reads the configuration again at SIGHUP. */
+    /* Reads the configuration again. */
     kap_daemon_reload_fn reload_fn;
     void *reload_ctx;
+    struct kap_daemon_reload reload;
     /* The top-level keys of `config`. */
     const struct kap_config_root *root;
     /* Paths of the data directory, and of the directory with the checkpoints of tasks. */
@@ -233,7 +258,7 @@ struct kap_daemon {
     /* These decide who may call the HTTP API, with and without credentials. */
     struct kap_auth *auth;
     struct kap_guests *guests;
-    /* Runs the setup, which creates the first admin and reads the [load] directory. */
+    /* Runs the setup, which creates the first admin and reads the [load] directory, and checks for changed files. */
     struct kap_timer setup_timer;
     /* Reloads the sources of `sideload` nodes after SIGHUP. */
     struct kap_timer sideload_timer;
@@ -309,6 +334,22 @@ void kap_daemon_write_stats(void *ctx, struct kap_stat_writer *w);
 void kap_daemon_start_setup(struct kap_daemon *d);
 /* Callback of the cluster: the server has become ready, so the setup runs again as at a start. */
 void kap_daemon_on_ready(void *ctx);
+/* Makes the setup run soon. */
+void kap_daemon_request_setup(struct kap_daemon *d);
+/* Waits until the setups that were requested so far have run. Returns false if that takes too long, or if the server is
+ * not ready for them. Any thread but the loop's. */
+bool kap_daemon_await_setup(struct kap_daemon *d);
+/* Records the stamps of the certificates and secrets with which the server starts. */
+void kap_daemon_stamp_files(struct kap_daemon *d);
+/* Reads all files again, as SIGHUP requests. The load directory and the sources of `sideload` follow on their timers.
+ */
+void kap_daemon_reload(struct kap_daemon *d);
+/* Reads the certificates or the configuration again if their files have changed. Returns false if there are no such
+ * files to check. Called on the setup timer. */
+bool kap_daemon_check_files(struct kap_daemon *d);
+/* Records the stamp that a check has found. Returns true if the previous check has found the same, and the files had
+ * another one when they were read. Called on the setup timer. */
+bool kap_watched_files_need_reading(struct kap_watched_files *w, uint64_t stamp);
 /* Handles SIGTERM, SIGINT and SIGHUP on the loop, and ignores SIGPIPE. */
 void kap_daemon_watch_signals(struct kap_daemon *d);
 /* Callback of the cluster: begins a stop after which kap_daemon_wants_restart() returns true. */

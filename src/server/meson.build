@@ -3,6 +3,7 @@ sources += files(
     'backtest.c',
     'daemon.c',
     'daemon_parts.c',
+    'daemon_reload.c',
     'daemon_setup.c',
     'daemon_signals.c',
     'daemon_stats.c',

@@ -15,6 +15,7 @@ static const char *const order[] = {
     "tasks/task:change",
     "definitions/handlers:change",
     "definitions/overrides:change",
+    "server/setup",
     "crash/watchdog",
     "console/answers",
     "console/alert_take",

@@ -4,6 +4,7 @@
 
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "base/system/file_stamp.h"
 #include "base/text/text.h"
 #include "lang/tick/lex.h"
 #include "lang/tick/secrets.h"
@@ -56,6 +57,13 @@ static bool is_exact_file(const char *name)
     return kap_str_has_suffix(kap_str(name), KAP_STR(KAP_REFERENCE_EXACT_SUFFIX));
 }
 
+static _Thread_local json_t *recorded_stamps;
+
+void kap_references_record_files(json_t *stamps)
+{
+    recorded_stamps = stamps;
+}
+
 /* Reads a secret's file as UTF-8. A relative `name` is resolved from the directory of the file `definition_path`. */
 static enum kap_status read_file(const char *name, const char *definition_path, struct kap_buf *out,
                                  struct kap_error *err)
@@ -63,6 +71,8 @@ static enum kap_status read_file(const char *name, const char *definition_path, 
     const char *slash = strrchr(definition_path, '/');
     KAP_AUTO_FREE char *path = kap_asprintf("%.*s%s", slash && name[0] != '/' ? (int)(slash + 1 - definition_path) : 0,
                                             definition_path, name);
+    if (recorded_stamps && !json_object_get(recorded_stamps, path))
+        json_object_set_new_nocheck(recorded_stamps, path, json_integer((json_int_t)kap_stamp_file(path)));
     KAP_TRY(kap_data_read_file(path, MAX_SECRET_BYTES, out, err));
     struct kap_error ignored; /* The decoder's message is discarded, because it would show a character of the secret. */
     return is_exact_file(name) || kap_text_decode(out, &ignored) == KAP_OK

@@ -34,6 +34,10 @@ enum kap_status kap_reference_read(const json_t *reference, const char *path, js
  * get equal placeholders. */
 enum kap_status kap_references_resolve(json_t *tree, const char *path, struct kap_error *err);
 
+/* Makes the calling thread add the path of each secret's file that it reads to the object `stamps`, with the stamp that
+ * the file had just before (base/system/file_stamp.h). NULL ends that. */
+void kap_references_record_files(json_t *stamps);
+
 /* Returns a new array with the references in a script, in their order and in the form of JSON. */
 json_t *kap_references_list_in_script(struct kap_str script);
 /* Appends a reference as a script has it. The secret will get the same kind of quotes as the reference. */

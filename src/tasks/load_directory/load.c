@@ -5,6 +5,7 @@
 
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
+#include "base/system/file_stamp.h"
 #include "base/system/files.h"
 #include "base/text/text.h"
 #include "config/definitions/files.h"
@@ -34,6 +35,8 @@ struct load {
      * "templates": {}, "handlers": {"TOPIC/ID": true}}. */
     json_t *old_manifest, *new_manifest;
     struct kap_load_counts counts;
+    /* In an automatic load: no file has changed while they were read. */
+    bool is_consistent;
 };
 
 static void add_to_manifest(struct load *l, const struct folder *folder, struct kap_str id)
@@ -80,6 +83,17 @@ static bool has_extension(const char *name, const char *const *extensions)
 static const char *const script_extensions[] = { ".tick", NULL }, *const tree_extensions[] = { ".json", ".yaml", ".yml",
                                                                                                NULL };
 
+static bool is_script_file(const struct folder *folder, const char *name)
+{
+    return folder->spec->load_script && has_extension(name, script_extensions);
+}
+
+static bool is_tree_file(const struct folder *folder, const char *name)
+{
+    const char *const own[] = { folder->spec->extension, NULL };
+    return folder->spec->load_tree && (has_extension(name, tree_extensions) || has_extension(name, own));
+}
+
 static int compare_names(const struct dirent **a, const struct dirent **b)
 {
     return strcmp((*a)->d_name, (*b)->d_name);
@@ -108,6 +122,9 @@ static void load_file(struct load *l, const char *dir, const struct folder *fold
     json_auto_t *ids = json_object();
     json_t *folder_ids = json_object_get(l->new_manifest, folder->spec->name);
     enum kap_status st = read_file(path, &text, &err);
+    /* If the IDs are in the text, an empty file just has none, and may_delete() keeps its former definitions. */
+    if (st == KAP_OK && text.n == 0 && l->opt->is_automatic && !folder->spec->text_has_ids)
+        st = kap_fail(&err, KAP_EINVAL, "is empty");
     const struct kap_definition_file f = { .path = path,
                                            .name = kap_strn(name, (size_t)(strrchr(name, '.') - name)),
                                            .text = kap_buf_str(&text),
@@ -150,13 +167,11 @@ static enum kap_status load_folder(struct load *l, const struct folder *folder, 
     const int n = scandir(dir, &entries, NULL, compare_names);
     if (n < 0)
         return errno == ENOENT ? KAP_OK : kap_fail(err, KAP_EIO, "cannot read %s: %s", dir, strerror(errno));
-    for (int i = 0; i < n && folder->spec->load_script; i++)
-        if (has_extension(entries[i]->d_name, script_extensions))
+    for (int i = 0; i < n; i++)
+        if (is_script_file(folder, entries[i]->d_name))
             load_file(l, dir, folder, entries[i]->d_name, folder->spec->load_script);
     for (int i = 0; i < n; i++) {
-        const char *const own[] = { folder->spec->extension, NULL };
-        if (folder->spec->load_tree &&
-            (has_extension(entries[i]->d_name, tree_extensions) || has_extension(entries[i]->d_name, own)))
+        if (is_tree_file(folder, entries[i]->d_name))
             load_file(l, dir, folder, entries[i]->d_name, folder->spec->load_tree);
         kap_free(entries[i]);
     }
@@ -204,6 +219,15 @@ static bool has_file(const struct load *l, const struct folder *folder, const ch
     return false;
 }
 
+/* Returns whether a missing file of the folder means that its definition is to be deleted. Kubernetes writes all files
+ * of a volume into a new folder, and then points the link `..data` to it, so such a volume is never half written. */
+static bool may_delete(const struct load *l, const struct folder *folder)
+{
+    KAP_AUTO_FREE char *whole = kap_asprintf("%s/..data", l->opt->dir);
+    KAP_AUTO_FREE char *own = kap_asprintf("%s/%s/..data", l->opt->dir, folder->spec->name);
+    return !l->opt->is_automatic || (l->is_consistent && (access(whole, F_OK) == 0 || access(own, F_OK) == 0));
+}
+
 /* Deletes the definitions whose files were removed. Those that cannot be deleted stay in the manifest, so the next load
  * tries again. */
 static void remove_missing(struct load *l, const struct folder *folder)
@@ -215,7 +239,12 @@ static void remove_missing(struct load *l, const struct folder *folder)
     {
         if (has_file(l, folder, id))
             continue;
-        if (folder->spec->drop(folder->ctx, kap_str(id), &err) == KAP_OK) {
+        if (!may_delete(l, folder)) {
+            add_to_manifest(l, folder, kap_str(id));
+            l->counts.kept++;
+            kap_log(KAP_LOG_WARN, "load", "a definition whose file is missing stays until a reload is requested",
+                    kap_kv_s("kind", kind), kap_kv_s("id", id));
+        } else if (folder->spec->drop(folder->ctx, kap_str(id), &err) == KAP_OK) {
             l->counts.removed++;
             kap_log(KAP_LOG_INFO, "load", "deleted a definition whose file was removed", kap_kv_s("kind", kind),
                     kap_kv_s("id", id));
@@ -252,8 +281,30 @@ static void find_folders(struct load *l)
     }
 }
 
+uint64_t kap_load_stamp_files(const struct kap_load_options *options)
+{
+    struct load l = { .opt = options };
+    uint64_t stamp = 0;
+    find_folders(&l);
+    for (const struct folder *folder = l.folders; folder < l.folders + l.n; folder++) {
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", options->dir, folder->spec->name);
+        DIR *dir = opendir(path);
+        if (!dir)
+            continue;
+        for (const struct dirent *entry; (entry = readdir(dir));) {
+            KAP_AUTO_FREE char *file = kap_asprintf("%s/%s", path, entry->d_name);
+            if (is_script_file(folder, entry->d_name) || is_tree_file(folder, entry->d_name))
+                stamp += kap_stamp_file(file);
+        }
+        closedir(dir);
+    }
+    kap_free(l.folders);
+    return stamp;
+}
+
 static enum kap_status load_all(struct load *l, struct kap_error *err)
 {
+    const uint64_t stamp = l->opt->is_automatic ? kap_load_stamp_files(l->opt) : 0;
     KAP_TRY(read_manifest(l, err));
     l->new_manifest = json_object();
     find_folders(l);
@@ -264,6 +315,7 @@ static enum kap_status load_all(struct load *l, struct kap_error *err)
         if (load_folder(l, &l->folders[i], err) != KAP_OK)
             st = KAP_EIO;
     KAP_TRY(st);
+    l->is_consistent = l->opt->is_automatic && stamp == kap_load_stamp_files(l->opt);
     qsort(l->folders, l->n, sizeof *l->folders, compare_drop_ranks);
     for (size_t i = 0; i < l->n; i++)
         remove_missing(l, &l->folders[i]);

@@ -1,0 +1,10 @@
+/* The route that reloads the server's files. daemon_reload.c implements it. */
+#ifndef KAP_SERVER_RELOAD_H
+#define KAP_SERVER_RELOAD_H
+
+#include "api/http/httpd.h"
+
+/* POST and PUT /-/reload, which do the same as SIGHUP and wait for the result, as in Prometheus. */
+extern const struct kap_route kap_routes_reload[];
+
+#endif
