@@ -6,6 +6,16 @@ groups:
     expr: up{job="kapacitor"} == 0
     for: 1m
     annotations: {summary: 'Kapacitor at {{ $labels.instance }} does not answer.'}
+  - alert: KapacitorProblem
+    expr: max by (problem, severity) (kapacitor_problems_open{severity="critical"}) > 0
+    for: 5m
+    annotations: {summary: 'Kapacitor reports {{ $labels.problem }}: kapacitor status.'}
+  - alert: KapacitorPageUnanswered
+    expr: max(kapacitor_pages_oldest_unanswered_seconds) > 3600
+    annotations: {summary: 'Nobody has acknowledged a page for {{ $value | humanizeDuration }}.'}
+  - alert: KapacitorHandlerFails
+    expr: max by (topic, handler) (kapacitor_handlers_failing_seconds) > 300
+    annotations: {summary: 'Each attempt of {{ $labels.handler }} of topic {{ $labels.topic }} fails: kapacitor status.'}
   - alert: KapacitorCannotWrite
     expr: kapacitor_disk_failing > 0
     annotations: {summary: 'Nothing can be written to the data_dir of {{ $labels.instance }}: a restart would lose alerts.'}
@@ -25,7 +35,10 @@ groups:
     for: 5m
     annotations: {summary: 'A member lacks changes of definitions: kapacitor status.'}
   - alert: KapacitorTaskErrors
-    expr: sum by (task, node) (increase(kapacitor_nodes_errors_total[10m])) > 0
+    # The series of a node begins with its first error, which increase() does not see.
+    expr: >-
+      sum by (task, node) (increase(kapacitor_nodes_errors_total[10m]) > 0
+      or kapacitor_nodes_errors_total unless kapacitor_nodes_errors_total offset 10m)
     annotations: {summary: 'Node {{ $labels.node }} of task {{ $labels.task }} has errors: kapacitor task logs {{ $labels.task }}.'}
   - alert: KapacitorDiskFull
     expr: kapacitor_disk_free_bytes / kapacitor_disk_bytes < 0.05 or kapacitor_cluster_definitions_unstored > 0

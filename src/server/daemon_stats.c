@@ -3,6 +3,8 @@
 #include "server/daemon_impl.h"
 
 #include "api/v1/health/problems.h"
+#include "api/v1/metrics/metrics.h"
+#include "server/paging_stats.h"
 
 /* Writes the statistics of batch queries and of writes to InfluxDB. */
 static void write_batch_and_influxdb_stats(const struct kap_daemon *d, struct kap_stat_writer *w)
@@ -34,6 +36,8 @@ void kap_daemon_write_stats(void *ctx, struct kap_stat_writer *w)
     kap_transfer_write_stats(d->state_transfer, w);
     kap_cluster_input_write_stats(d->cluster_input, w);
     kap_alerts_write_stats(d->alerts, w);
+    if (kap_metrics_is_scrape(w))
+        kap_paging_write_stats(&d->api, w);
     kap_daemon_write_input_log_stats(d->input_log, w);
     kap_disk_stats(d->disk, w);
     kap_certificates_stats(&d->certificates, w);

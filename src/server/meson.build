@@ -14,6 +14,7 @@ sources += files(
     'configured_users.c',
     'mentions_conversion.c',
     'open_site_conversion.c',
+    'paging_stats.c',
     'registry.c',
     'routes.c',
     'services.c',

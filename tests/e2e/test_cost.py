@@ -54,7 +54,7 @@ class Cost(unittest.TestCase):
 
     def metrics(self, task):
         """The task's figures and those of its nodes, as bytes and as nanoseconds of processor time."""
-        text = self.member.request('GET', '/metrics')[1]
+        text = self.member.request('GET', '/metrics?detail=nodes')[1]
         found = re.findall(r'(?m)^kapacitor_(?:nodes|tasks)_(bytes|cpu)(?:_seconds_total)?\{(.*)\} (\S+)$', text)
         return {(name, (re.search('node="([^"]*)"', tags) or ['', 'all'])[1]): round(float(value) * (1e9 if name == 'cpu' else 1))
                 for name, tags, value in found if f'task="{task}"' in tags}

@@ -195,6 +195,8 @@ class Rules(unittest.TestCase):
             rules = (ROOT / 'etc/prometheus-alerts.yml').read_text()
             wanted = set(re.findall(r'kapacitor_\w+', rules + (ROOT / 'etc/grafana-dashboard.json').read_text()))
             self.assertGreater(len(wanted), 15)
+            # These exist only with a fault or a heartbeat. operation/test_paging_metrics.py finds them in Prometheus.
+            wanted -= {'kapacitor_problems_open', 'kapacitor_nodes_errors_total', 'kapacitor_heartbeats_overdue'}
 
             def types():
                 text = member.request('GET', '/metrics')[1]

@@ -162,6 +162,8 @@ static void write_handler_stats(void *ctx, const struct kap_dispatch_stats *s)
     kap_stat(w, KAP_STAT_COUNTER, "retries", (int64_t)s->failed);
     kap_stat(w, KAP_STAT_COUNTER, "given_up", (int64_t)s->given_up);
     kap_stat(w, KAP_STAT_GAUGE, "circuit_open", s->is_down);
+    kap_stat(w, KAP_STAT_GAUGE, "failing_ns", s->failing_ns);
+    kap_stat(w, KAP_STAT_COUNTER, "delay_ns", s->delay_ns);
     kap_stat_end(w);
 }
 

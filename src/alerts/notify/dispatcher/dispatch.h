@@ -212,6 +212,8 @@ struct kap_dispatch_stats {
     size_t pending, running;
     /* Totals of successful deliveries, failed attempts and deliveries that were given up. */
     uint64_t sent, failed, given_up;
+    /* The sum of the times from the arrival of an event to its successful delivery. */
+    int64_t delay_ns;
     /* The handler is presumed down (its circuit breaker is open). */
     bool is_down;
     /* How long the handler has had pending deliveries without a success, not counting its own pauses. */

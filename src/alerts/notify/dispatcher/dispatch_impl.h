@@ -214,6 +214,8 @@ struct handler_queue {
     int64_t missing_since_ns;
     /* Totals of successful deliveries, failed attempts and deliveries that were given up. */
     uint64_t sent, failed, given_up;
+    /* The sum of the times from the arrival of an event to its successful delivery. */
+    int64_t delay_ns;
     /* Error of the latest failed attempt. */
     char error[256];
     /* The running call of kap_dispatch_send_all() has listed this handler queue as changed. */

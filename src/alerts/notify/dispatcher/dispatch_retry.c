@@ -135,6 +135,8 @@ static void finish_attempt(struct kap_dispatch *d, const struct attempt *a, enum
         hq->failing_since_ns = hq->pending > 1 ? hq->failing_since_ns : 0;
     } else if (verdict == KAP_SENT) {
         note_success(d, hq);
+        /* The sum starts again after 146 years, which a flood of late deliveries can reach. */
+        hq->delay_ns = hq->delay_ns % (INT64_MAX / 2) + KAP_MAX(dispatch_now(d) - a->arrived_ns, 0);
         if (a->ev->level == KAP_LEVEL_CRITICAL)
             sq->last_critical_ns = dispatch_now(d);
     } else {

@@ -112,6 +112,7 @@ void kap_dispatch_each_stats(struct kap_dispatch *d, void (*fn)(void *ctx, const
             .sent = hq->sent,
             .failed = hq->failed,
             .given_up = hq->given_up,
+            .delay_ns = hq->delay_ns,
             .is_down = hq->send_queue->is_down,
             .stuck_ns = hq->pending && now_ns > stuck_since_ns ? now_ns - stuck_since_ns : 0,
             .failing_ns = hq->failing_since_ns ? now_ns - hq->failing_since_ns : 0,

@@ -9,6 +9,7 @@ const char *kap_metric_help(const char *name)
     static const struct {
         const char *begin, *text;
     } texts[] = {
+        { "kapacitor_alerts_open", "Open alerts of the cluster by level and state." },
         { "kapacitor_alerts_", "Alert events and their deliveries on this member." },
         { "kapacitor_certificate_", "When a certificate of this server expires, in seconds since 1970." },
         { "kapacitor_cluster_", "The cluster as this member sees it." },
@@ -17,10 +18,13 @@ const char *kap_metric_help(const char *name)
         { "kapacitor_engine_", "Parsing and routing of points." },
         { "kapacitor_handlers_", "Deliveries of a handler of a topic." },
         { "kapacitor_heartbeat_", "Heartbeats of this member: sent, failed and withheld." },
+        { "kapacitor_heartbeats_", "1 if the ping of a declared heartbeat is overdue or has reported a failure." },
         { "kapacitor_httpd_", "The HTTP server." },
         { "kapacitor_ingress_", "Points received by database, retention policy and measurement." },
         { "kapacitor_load_", "The load directory." },
         { "kapacitor_nodes_", "A node of a task." },
+        { "kapacitor_pages_", "Alerts about which a schedule has paged, and that nobody has acknowledged." },
+        { "kapacitor_problems_", "Problems that this member reports about itself." },
         { "kapacitor_tasks_", "Tasks." },
         { "kapacitor_topics_", "A topic." },
         { "kapacitor_udp_", "A UDP input." },

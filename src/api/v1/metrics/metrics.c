@@ -1,5 +1,8 @@
-/* GET /metrics: the server's statistics in the text format of Prometheus, which exposition.h builds. The parameter
- * "names" is accepted and has no effect. */
+/* GET /metrics: the server's statistics in the text format of Prometheus, which exposition.h builds. The statistics of
+ * nodes and edges are about 40 series for each task, so they come only with "detail=nodes". The parameter "names" is
+ * accepted and has no effect. */
+#include "api/v1/metrics/metrics.h"
+
 #include "api/v1/metrics/exposition.h"
 #include "api/v1/metrics/process.h"
 #include "api/v1/metrics/stats.h"
@@ -9,29 +12,54 @@
 #include "base/memory/mem.h"
 #include "tasks/task.h"
 
-/* This and the next four callbacks pass the server's statistics to the struct kap_exposition in `ctx`. */
+/* The context of the callbacks below, which pass the server's statistics to the exposition. */
+struct scrape {
+    struct kap_exposition *x;
+    /* The request asks for all values of nodes and edges. */
+    bool wants_nodes;
+    /* The current statistic is one of those, and was not asked for. */
+    bool is_omitted;
+};
+
 static void on_stat_begin(void *ctx, const char *name, const char *const *tags)
 {
-    kap_exposition_begin(ctx, name, tags);
+    struct scrape *s = ctx;
+    s->is_omitted = !s->wants_nodes && (strcmp(name, "nodes") == 0 || strcmp(name, "edges") == 0);
+    kap_exposition_begin(s->x, name, tags);
 }
 
 static void on_stat_value(void *ctx, const char *name, int64_t v)
 {
-    kap_exposition_add_int(ctx, name, v);
+    const struct scrape *s = ctx;
+    if (!s->is_omitted)
+        kap_exposition_add_int(s->x, name, v);
 }
 
+/* The errors of a node are never omitted once it has any, because rules alert on them. */
 static void on_stat_counter(void *ctx, const char *name, int64_t v)
 {
-    kap_exposition_add_counter(ctx, name, v);
+    const struct scrape *s = ctx;
+    if (!s->is_omitted || (v > 0 && strcmp(name, "errors") == 0))
+        kap_exposition_add_counter(s->x, name, v);
 }
 
 static void on_stat_real(void *ctx, const char *name, double v)
 {
-    kap_exposition_add_real(ctx, name, v);
+    const struct scrape *s = ctx;
+    if (!s->is_omitted)
+        kap_exposition_add_real(s->x, name, v);
 }
 
 static void on_stat_end(void *ctx)
 {
+}
+
+static const struct kap_stats_form scrape_form = { on_stat_begin, on_stat_value, on_stat_end,
+                                                   on_stat_real,  NULL,          on_stat_counter };
+
+bool kap_metrics_is_scrape(const struct kap_stat_writer *w)
+{
+    return w->form == &scrape_form;
 }
 
 /* Adds the resource usage of the process, under the names that the client libraries of Prometheus use. */
@@ -105,12 +133,15 @@ static void reply_compressed(struct kap_request *rq, struct kap_exposition *x)
 
 static void show_metrics(void *ctx, struct kap_request *rq)
 {
-    static const struct kap_stats_form form = { on_stat_begin, on_stat_value, on_stat_end,
-                                                on_stat_real,  NULL,          on_stat_counter };
     const struct kap_api *api = ctx;
     const char *accepted = kap_request_header(rq, "Accept-Encoding");
+    const struct kap_str detail = kap_request_query(rq, "detail");
+    if (detail.n && !kap_str_is(detail, "nodes")) {
+        kap_reply_error(rq, 400, "detail: the only value is nodes");
+        return;
+    }
     struct kap_exposition *x = kap_exposition_new();
-    kap_api_each_stat(api, kap_request_server(rq), &form, x);
+    kap_api_each_stat(api, kap_request_server(rq), &scrape_form, &(struct scrape){ x, .wants_nodes = detail.n > 0 });
     add_process_metrics(x);
     add_server_metrics(x, api);
     const size_t bytes = kap_exposition_end(x);
@@ -127,7 +158,7 @@ static void show_metrics(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_metrics[] = {
-    { "GET", "//metrics", show_metrics, KAP_FOR_API | KAP_ROUTE_NO_GZIP, 0, "names" },
-    { "GET", "/metrics", show_metrics, KAP_FOR_API | KAP_ROUTE_NO_GZIP, 0, "names" },
+    { "GET", "//metrics", show_metrics, KAP_FOR_API | KAP_ROUTE_NO_GZIP, 0, "detail names" },
+    { "GET", "/metrics", show_metrics, KAP_FOR_API | KAP_ROUTE_NO_GZIP, 0, "detail names" },
     { NULL, NULL, NULL, 0, 0, NULL },
 };
