@@ -1,19 +1,19 @@
-# The permissions that discovery and k8sAutoscale need in Kubernetes. Delete the rules of the one that you do not use.
-# If Kapacitor runs in another namespace than `default`, put its name into the last line.
-#
-#   kubectl apply -f etc/kubernetes-role.yaml
-#
-# Then replace `automountServiceAccountToken: false` in kubernetes.yaml with `serviceAccountName: kapacitor`,
-# and set `in-cluster = true` in the [[kubernetes]] section.
+# scripts/render-chart writes this file from etc/helm/kapacitor. docs/operation/containers.md says how to use it.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: kapacitor
+  labels:
+    app.kubernetes.io/name: kapacitor
+    app.kubernetes.io/version: "0.8.0"
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: kapacitor
+  labels:
+    app.kubernetes.io/name: kapacitor
+    app.kubernetes.io/version: "0.8.0"
 rules:
   # Discovery
   - apiGroups: [""]
@@ -34,6 +34,9 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: kapacitor
+  labels:
+    app.kubernetes.io/name: kapacitor
+    app.kubernetes.io/version: "0.8.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: kapacitor}
 subjects:
   - {kind: ServiceAccount, name: kapacitor, namespace: default}

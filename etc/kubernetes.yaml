@@ -1,39 +1,32 @@
-# A cluster of three members in Kubernetes 1.27 or later. Build the image, push it to a registry that your nodes can
-# pull from, and put that registry's name in place of registry.example.org, here and in `image` below:
-#
-#   podman build -f etc/Containerfile -t registry.example.org/kapacitor-cluster:0.8.0 .
-#   podman push registry.example.org/kapacitor-cluster:0.8.0
-#   kubectl create secret generic kapacitor --from-literal=shared-secret="$(openssl rand -hex 32)" \
-#       --from-literal=admin-password="$(openssl rand -hex 16)"
-#   kubectl apply -f etc/kubernetes.yaml
-#   ctl() { kubectl exec kapacitor-0 -- sh -c \
-#       'kapacitor -url "http://admin:$(cat /run/secrets/kapacitor/admin-password)@localhost:9092" "$@"' sh "$@"; }
-#   ctl status
-#
-# Clients use http://kapacitor:9092, with a user. So that a member that is cut off refuses their writes, run this for
-# their databases: ctl forwarding on DATABASE. See docs/concepts/cluster.md.
-#
-# To scale down, lower `replicas`, then remove each member that has left: ctl member list; ctl member remove ID.
+# scripts/render-chart writes this file from etc/helm/kapacitor. docs/operation/containers.md says how to use it.
 apiVersion: v1
 kind: Service
 metadata:
   name: kapacitor
-  labels: {app.kubernetes.io/name: kapacitor}
+  labels:
+    app.kubernetes.io/name: kapacitor
+    app.kubernetes.io/version: "0.8.0"
 spec:
-  selector: {app.kubernetes.io/name: kapacitor}
+  type: ClusterIP
+  selector:
+    app.kubernetes.io/name: kapacitor
   ports:
     - {name: http, port: 9092, targetPort: http}
 ---
-# Names of the single pods, such as kapacitor-0.kapacitor-members. Members need them before they are ready.
+# The names of the single pods. Members need them before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: kapacitor-members
-  labels: {app.kubernetes.io/name: kapacitor}
+  labels:
+    app.kubernetes.io/name: kapacitor
+    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/component: members
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/name: kapacitor}
+  selector:
+    app.kubernetes.io/name: kapacitor
   ports:
     - {name: gossip, port: 9090, targetPort: gossip}
     - {name: gossip-udp, port: 9090, targetPort: gossip-udp, protocol: UDP}
@@ -44,47 +37,57 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: kapacitor
-  labels: {app.kubernetes.io/name: kapacitor}
+  labels:
+    app.kubernetes.io/name: kapacitor
+    app.kubernetes.io/version: "0.8.0"
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {app.kubernetes.io/name: kapacitor}
+    matchLabels:
+      app.kubernetes.io/name: kapacitor
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: kapacitor
-  labels: {app.kubernetes.io/name: kapacitor}
+  labels:
+    app.kubernetes.io/name: kapacitor
+    app.kubernetes.io/version: "0.8.0"
 spec:
   serviceName: kapacitor-members
   replicas: 3
-  minReadySeconds: 30 # name servers may keep the former address of a pod for this long
-  podManagementPolicy: Parallel # updates still replace one pod after the other
+  minReadySeconds: 30
+  podManagementPolicy: Parallel # Updates still replace one pod after the other.
   persistentVolumeClaimRetentionPolicy:
-    whenScaled: Delete # a removed member must return empty, or it stays out of the cluster
+    whenScaled: Delete # A removed member must return empty, or it stays out of the cluster.
     whenDeleted: Retain
   selector:
-    matchLabels: {app.kubernetes.io/name: kapacitor}
+    matchLabels:
+      app.kubernetes.io/name: kapacitor
   template:
     metadata:
-      labels: {app.kubernetes.io/name: kapacitor}
+      labels:
+        app.kubernetes.io/name: kapacitor
     spec:
       terminationGracePeriodSeconds: 60
-      automountServiceAccountToken: false # Kubernetes discovery and k8sAutoscale need it: see kubernetes-role.yaml
-      enableServiceLinks: false # else the variables of the service named kapacitor look like configuration
+      serviceAccountName: default
+      automountServiceAccountToken: false
+      enableServiceLinks: false # The variables of a service named kapacitor would look like configuration.
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 999
-        runAsGroup: 999
         fsGroup: 999
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 999
+        runAsNonRoot: true
+        runAsUser: 999
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {app.kubernetes.io/name: kapacitor}
+            matchLabels:
+              app.kubernetes.io/name: kapacitor
       containers:
         - name: kapacitor
           image: registry.example.org/kapacitor-cluster:0.8.0
@@ -97,10 +100,10 @@ spec:
             - name: POD_NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
-            # With the namespace, so that an InfluxDB in another one reaches the pod for its subscriptions.
+            # The name has the namespace, so that an InfluxDB in another one reaches the pod for its subscriptions.
             - name: KAPACITOR_HOSTNAME
               value: $(POD_NAME).kapacitor-members.$(POD_NAMESPACE).svc
-            # More replicas need no more names here.
+            # More than three replicas need no more names here.
             - name: KAPACITOR_CLUSTER_JOIN_0
               value: kapacitor-0.kapacitor-members.$(POD_NAMESPACE).svc:9091
             - name: KAPACITOR_CLUSTER_JOIN_1
@@ -116,31 +119,34 @@ spec:
             - name: KAPACITOR_AUTH_FIRST_ADMIN_PASSWORD_FILE
               value: /run/secrets/kapacitor/admin-password
             - name: KAPACITOR_INFLUXDB_0_URLS_0
-              value: http://influxdb:8086
+              value: "http://influxdb:8086"
           ports:
             - {name: http, containerPort: 9092}
             - {name: rpc, containerPort: 9091}
             - {name: gossip, containerPort: 9090}
             - {name: gossip-udp, containerPort: 9090, protocol: UDP}
-          startupProbe: # a start may take a while: it reads all definitions, and imports those of a stock Kapacitor
-            httpGet: {path: /health, port: http}
+          startupProbe: # A start may take a while: it reads all definitions, and imports those of InfluxData's Kapacitor.
+            httpGet: {path: /health, port: http, scheme: HTTP}
             periodSeconds: 2
             failureThreshold: 150
           livenessProbe:
-            httpGet: {path: /health, port: http}
+            httpGet: {path: /health, port: http, scheme: HTTP}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /ready, port: http}
+            httpGet: {path: /ready, port: http, scheme: HTTP}
             periodSeconds: 2
             timeoutSeconds: 2
           resources:
-            # For 300 hosts: see docs/start/install.md. With a memory limit, tasks refuse new groups before they reach it.
-            requests: {cpu: "1", memory: 512Mi}
+            requests:
+              cpu: "1"
+              memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
-            capabilities: {drop: [ALL]}
+            capabilities:
+              drop:
+              - ALL
           volumeMounts:
             - {name: data, mountPath: /var/lib/kapacitor}
             - {name: secret, mountPath: /run/secrets/kapacitor, readOnly: true}

@@ -4,15 +4,11 @@ environment, the user, the volumes and the probes of the manifest. Pods get a ne
 
 usage: test_pods.py DEBUG_BUILD [RELEASE_BUILD]      (in scripts/isolate)
 """
-import base64
 import contextlib
-import http.client
 import json
-import os
 import pathlib
 import re
 import secrets
-import shutil
 import subprocess
 import sys
 import time
@@ -20,14 +16,13 @@ import unittest
 
 import yaml
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent / folder) for folder in ('.', 'operation')]
 import npm  # noqa: E402
-from cluster import ROOT, Failed, Sink, requires, soak_only, wait_for  # noqa: E402
-from netns import NET, Net, sh  # noqa: E402
-from network import enter_host  # noqa: E402
+from cluster import ROOT, Sink, requires, soak_only, wait_for  # noqa: E402
+from netns import NET  # noqa: E402
+from played_pods import NAMESPACE, Node, Pod  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-NAMESPACE = 'monitoring'
 LOAD_DIR = '/run/load'
 SCRIPT = '''dbrp "telegraf"."autogen"
 stream
@@ -36,166 +31,32 @@ stream
 '''
 
 
-class Pod:
-    """One of the StatefulSet's: its name and its volume stay, its address does not."""
-
-    def __init__(self, kube, ordinal):
-        self.kube, self.name = kube, f'{kube.set["metadata"]["name"]}-{ordinal}'
-        self.netns = f'{kube.net.prefix}p{ordinal}'
-        self.address = self.process = None
-        self.log = kube.net.folder / f'{self.name}.log'
-        self.etc = kube.net.folder / f'{self.name}-etc'
-        self.volume = kube.net.folder / self.name
-        self.new_volume()
-
-    def new_volume(self):
-        """As fsGroup has it: the group may write."""
-        shutil.rmtree(self.volume, ignore_errors=True)
-        self.volume.mkdir()
-        os.chown(self.volume, 0, self.kube.pod['securityContext']['fsGroup'])
-        self.volume.chmod(0o2775)
-
-    def environment(self):
-        env = {'PATH': f'{BUILD}/cmd:{os.environ["PATH"]}', 'UBSAN_OPTIONS': os.environ.get('UBSAN_OPTIONS', ''),
-               'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':detect_leaks=0:abort_on_error=0',
-               'KAPACITOR_CONFIG_PATH': str(ROOT / 'etc/kapacitor.conf'),  # of the package in the image
-               'KAPACITOR_LOAD_ENABLED': 'true', 'KAPACITOR_LOAD_DIR': LOAD_DIR}
-        fields = {'metadata.name': self.name, 'metadata.namespace': NAMESPACE}
-        for variable in self.kube.container['env']:
-            source = variable.get('valueFrom')
-            value = fields[source['fieldRef']['fieldPath']] if source else variable['value']
-            env[variable['name']] = re.sub(r'\$\((\w+)\)', lambda m, e=env: e.get(m[1], m[0]), value)
-        return env
-
-    def start(self):
-        """A new namespace with the volumes where the manifest wants them."""
-        self.address = self.kube.new_address()
-        self.etc.mkdir(parents=True, exist_ok=True)
-        (self.etc / 'resolv.conf').write_text('nameserver 127.0.0.1\n')
-        (self.etc / 'hosts').touch()
-        sh('ip', 'netns', 'add', self.netns)
-        link = f'p{self.netns[-1]}'
-        sh('ip', '-n', self.kube.net.hub, 'link', 'add', link, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', self.netns)
-        sh('ip', '-n', self.kube.net.hub, 'link', 'set', link, 'master', 'br0', 'up')
-        sh('ip', '-n', self.netns, 'link', 'set', 'lo', 'up')
-        sh('ip', '-n', self.netns, 'addr', 'add', self.address + '/24', 'dev', 'eth0')
-        sh('ip', '-n', self.netns, 'link', 'set', 'eth0', 'up')
-        user = self.kube.pod['securityContext']
-        sources = {'data': self.volume, 'secret': self.kube.secret, 'load': self.kube.load}
-        mounts = ''.join(f'mkdir -p {m["mountPath"]}; mount --bind {sources[m["name"]]} {m["mountPath"]}\n'
-                         for m in (*self.kube.container['volumeMounts'], {'name': 'load', 'mountPath': LOAD_DIR}))
-        script = (f'set -e\nhostname {self.name}\nmount -t tmpfs none /var/lib\nmount -t tmpfs none /run\n{mounts}'
-                  f'exec setpriv --reuid {user["runAsUser"]} --regid {user["runAsGroup"]} --groups {user["fsGroup"]} '
-                  f'--no-new-privs --bounding-set -all --inh-caps -all "$@"')
-        with open(self.log, 'ab') as log:
-            self.process = subprocess.Popen(
-                [*enter_host(self.netns, self.etc), 'unshare', '--uts', 'sh', '-c', script, 'sh',
-                 ROOT / 'etc/container-entrypoint', *self.kube.container['args']],
-                env=self.environment(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd='/')
-
-    def stop(self):
-        """As the kubelet does: SIGTERM, and time to end. The address is given back."""
-        if self.process:
-            self.process.terminate()
-            code = self.process.wait(self.kube.pod['terminationGracePeriodSeconds'])
-            self.process = None
-            if code:
-                raise Failed(f'{self.name} ended with {code}: {self.log.read_text()[-2000:]}')
-        sh('ip', 'netns', 'del', self.netns)
-        self.address = None
-
-    def probe(self, kind):
-        get = self.kube.container[kind]['httpGet']
-        port = next(p['containerPort'] for p in self.kube.container['ports'] if p['name'] == get['port'])
-        return self.request('GET', get['path'], port=port, login='')[0] == 200
-
-    def request(self, method, path, body=None, port=9092, login=None):
-        """By default as the admin of the manifest."""
-        login = self.kube.admin if login is None else login
-        headers = {'Authorization': 'Basic ' + base64.b64encode(login.encode()).decode()} if login else {}
-        connection = http.client.HTTPConnection(self.address, port, timeout=5)
-        try:
-            connection.request(method, path, json.dumps(body) if isinstance(body, dict) else body, headers)
-            answer = connection.getresponse()
-            return answer.status, answer.read().decode()
-        except OSError:
-            return 0, ''
-        finally:
-            connection.close()
-
-    def api(self, method, path, body=None):
-        status, answer = self.request(method, '/kapacitor/v1' + path, body)
-        if status // 100 != 2:
-            raise Failed(f'{method} {path} on {self.name}: {status} {answer}')
-        return json.loads(answer or 'null')
-
-    def is_ready(self):
-        if self.process.poll() is not None:
-            raise Failed(f'{self.name} ended: {self.log.read_text()[-2000:]}')
-        return self.probe('startupProbe') and self.probe('livenessProbe') and self.probe('readinessProbe')
-
-    def members(self):
-        status, body = self.request('GET', '/kapacitor/v1/cluster')
-        return {m['rpc-address']: m['status'] for m in json.loads(body)['members']} if status == 200 else {}
-
-    def audit(self):
-        return {(c['kind'], c['id'], c['change']) for c in self.api('GET', '/audit')['changes']}
-
-    def history(self):
-        """The IDs of the changes of levels, and those of the notifications."""
-        return (sorted(c['id'] for c in self.api('GET', '/alerts/history')['changes']),
-                sorted(d['event'] for d in self.api('GET', '/alerts/deliveries?done=true')['deliveries']))
-
-    def ctl(self, *args):
-        done = subprocess.run([BUILD / 'cmd/kapacitor-ctl', '-url', f'http://{self.kube.admin}@{self.address}:9092', *args],
-                              capture_output=True, text=True)
-        return done.returncode, done.stdout + done.stderr
-
-    def remove(self):
-        if self.process:
-            self.process.kill()
-            self.process.wait()
-        sh('ip', 'netns', 'del', self.netns, check=False)
-
-
-class Kube:
+class Kube(Node):
     """What of Kubernetes the manifest needs: pods, their addresses, and the names of a headless service."""
 
     def __init__(self):
+        super().__init__(BUILD)
         manifest = {(d['kind'], d['metadata']['name']): d
                     for d in yaml.safe_load_all((ROOT / 'etc/kubernetes.yaml').read_text())}
-        self.set = manifest['StatefulSet', 'kapacitor']
-        self.service = manifest['Service', self.set['spec']['serviceName']]
-        self.pod = self.set['spec']['template']['spec']
-        self.container, = self.pod['containers']
-        self.net, self.last = Net(BUILD, ()), 10
-        self.net.folder.chmod(0o755)
-        self.secret = self.net.folder / 'secret'
-        self.secret.mkdir()
-        (self.secret / 'shared-secret').write_text(secrets.token_hex(32))
-        (self.secret / 'admin-password').write_text(password := secrets.token_hex(16))
+        stateful_set = manifest['StatefulSet', 'kapacitor']['spec']
+        self.service = manifest['Service', stateful_set['serviceName']]
+        secret = self.folder / 'secret'
+        secret.mkdir()
+        (secret / 'shared-secret').write_text(secrets.token_hex(32))
+        (secret / 'admin-password').write_text(password := secrets.token_hex(16))
         self.admin = f'admin:{password}'
-        self.load = self.net.folder / 'load'                # as a ConfigMap that an operator adds
+        self.load = self.folder / 'load'                    # as a ConfigMap that an operator adds
         (self.load / 'tasks').mkdir(parents=True)
-        self.pods = [Pod(self, i) for i in range(self.set['spec']['replicas'])]
-
-    def new_address(self):
-        self.last += 1
-        return f'{NET}.{self.last}'
+        spec = stateful_set['template']['spec']
+        container, = spec['containers']
+        container['volumeMounts'].append({'name': 'load', 'mountPath': LOAD_DIR})
+        container['env'] += [{'name': 'KAPACITOR_LOAD_ENABLED', 'value': 'true'}, {'name': 'KAPACITOR_LOAD_DIR', 'value': LOAD_DIR}]
+        self.pods = [Pod(self, f'kapacitor-{i}', spec, {'secret': secret, 'load': self.load}) for i in range(stateful_set['replicas'])]
 
     def publish(self):
         """The service's names, for all pods: also of those that are not ready, if the service says so."""
         assert self.service['spec']['clusterIP'] == 'None' and self.service['spec']['publishNotReadyAddresses']
-        names = ''.join(f'{p.address} {p.name}.{self.service["metadata"]["name"]}.{NAMESPACE}.svc\n'
-                        for p in self.pods if p.address)
-        for pod in self.pods:
-            if pod.etc.exists():
-                (pod.etc / 'hosts').write_text(f'127.0.0.1 localhost\n{pod.address} {pod.name}\n{names}')
-
-    def close(self):
-        for pod in self.pods:
-            pod.remove()
-        self.net.close()
+        super().publish(self.service['metadata']['name'])
 
 
 class Fields(unittest.TestCase):
@@ -217,14 +78,23 @@ class Images(unittest.TestCase):
     def test_the_examples_name_an_image_of_this_version(self):
         """Without a registry, `kapacitor` would be InfluxData's image on Docker Hub."""
         version = re.search(r"project\(.*version: '([\d.]+)'", (ROOT / 'meson.build').read_text())[1]
+        chart = yaml.safe_load((ROOT / 'etc/helm/kapacitor/Chart.yaml').read_text())
+        self.assertEqual((chart['version'], chart['appVersion']), (version, version))
         for name in ('compose.yaml', 'kubernetes.yaml', 'Containerfile'):
             images = re.findall(r'(?:image:|-t|push) (\S*kapacitor\S*)', (ROOT / 'etc' / name).read_text())
             self.assertTrue(images)
             for image in images:
                 self.assertRegex(image, rf'^(localhost|registry\.example\.org)/kapacitor-cluster:{version}$')
 
+    def test_the_chart_has_the_shipped_rules_and_dashboard(self):
+        for name in ('prometheus-alerts.yml', 'grafana-dashboard.json'):
+            self.assertEqual((ROOT / 'etc/helm/kapacitor/files' / name).read_text(), (ROOT / 'etc' / name).read_text(), 'run scripts/render-chart')
+
     def test_compose_builds_the_image_and_publishes_no_open_api(self):
-        for service in yaml.safe_load((ROOT / 'etc/compose.yaml').read_text())['services'].values():
+        for name, service in yaml.safe_load((ROOT / 'etc/compose.yaml').read_text())['services'].items():
+            if not name.startswith('kapacitor-'):
+                self.assertTrue(all(port.startswith('127.0.0.1:') for port in service.get('ports', ())))
+                continue
             self.assertEqual(service['pull_policy'], 'build')
             self.assertEqual(service['environment']['KAPACITOR_HTTP_AUTH_ENABLED'], 'true')
             self.assertIn('KAPACITOR_AUTH_FIRST_ADMIN', service['environment'])
