@@ -463,7 +463,7 @@ static void load_init(void *config)
 }
 static const struct kap_prop load_props[] = {
     KEY(BOOL, struct kap_config_load, enabled, "enabled",
-        "Read the definitions in the directory at the start and at SIGHUP."),
+        "Read the definitions in the directory at the start, at SIGHUP, and when they change."),
     KEY(STRING, struct kap_config_load, dir, "dir", "The directory, as an absolute path."),
     END,
 };

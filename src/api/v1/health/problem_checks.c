@@ -213,7 +213,7 @@ static void check_certificate(void *ctx, const struct kap_certificate_expiry *e)
         return;
     kap_time_rfc3339nano(&date, KAP_MAX(e->expires_s, 0) * KAP_S);
     kap_problem_raise(left_s > 0 ? KAP_PROBLEM_CERTIFICATE_EXPIRES : KAP_PROBLEM_CERTIFICATE_EXPIRED, kap_str(e->key),
-                      "the certificate %s (%s) %s at %s: replace it, and send SIGHUP", e->file, e->key,
+                      "the certificate %s (%s) %s at %s: replace it", e->file, e->key,
                       left_s > 0 ? "expires" : "has expired", date.p);
 }
 
