@@ -8,6 +8,7 @@
 #define KAP_CONFIG_INTERNAL_H
 
 #include "config/config.h"
+#include "config/secret_files.h"
 
 /* One section of a configuration, with its elements. */
 struct kap_config_state {
@@ -28,6 +29,8 @@ struct kap_config {
     struct kap_arena *arena;
     /* Path of the file that was read, or NULL. */
     const char *path;
+    /* The files from which secrets were read, as a list in the arena. */
+    const struct kap_secret_file *secret_files;
     /* NULL-terminated list of "NAME=value". Set only while loading. */
     const char *const *env;
     /* For each entry of `env`, whether it has been looked up. */
@@ -66,8 +69,8 @@ bool kap_config_accepts_file(const struct kap_prop *p);
 /* For a key such as "password-file", returns the property of "password". Returns NULL for other keys. */
 const struct kap_prop *kap_config_find_file_prop(const struct kap_section *def, struct kap_str key);
 /* Reads the value of property `p` from the file at `path`, and allocates it in the configuration's arena. */
-enum kap_status kap_config_read_secret(const struct kap_config *c, const struct kap_prop *p,
-                                       const struct kap_toml *path, struct kap_toml **ret, struct kap_error *err);
+enum kap_status kap_config_read_secret(struct kap_config *c, const struct kap_prop *p, const struct kap_toml *path,
+                                       struct kap_toml **ret, struct kap_error *err);
 /* Returns whether the entry `name` of a table is a header with a credential, whose value must not be shown. */
 bool kap_config_is_secret_header(const struct kap_prop *table, struct kap_str name);
 /* Returns a new table with the entries of `a` and `b`; for equal keys, `b` wins. Returns `b` itself unless both are

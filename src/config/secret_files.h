@@ -4,8 +4,15 @@
 
 #include "config/config.h"
 
-/* Calls `fn` with the path of each such file, and with whether it had no secret when the configuration was read. */
-void kap_config_each_secret_file(const struct kap_config *c, void (*fn)(void *ctx, const char *path, bool was_empty),
-                                 void *ctx);
+struct kap_secret_file {
+    const char *path;
+    /* The file had no secret when the configuration was read. */
+    bool is_empty;
+    const struct kap_secret_file *next;
+};
+
+/* Returns the first of these files, or NULL. The list is borrowed from `c`. It is empty for a configuration that
+ * kap_config_override() has made. */
+const struct kap_secret_file *kap_config_get_secret_files(const struct kap_config *c);
 
 #endif

@@ -4,7 +4,6 @@
 #include "base/memory/mem.h"
 #include "base/text/text.h"
 #include "config/internal.h"
-#include "config/secret_files.h"
 
 #define FILE_KEY_SUFFIX "-file"
 
@@ -104,8 +103,8 @@ struct kap_toml *kap_config_merge_tables(struct kap_arena *arena, const struct k
     return both;
 }
 
-enum kap_status kap_config_read_secret(const struct kap_config *c, const struct kap_prop *p,
-                                       const struct kap_toml *path, struct kap_toml **ret, struct kap_error *err)
+enum kap_status kap_config_read_secret(struct kap_config *c, const struct kap_prop *p, const struct kap_toml *path,
+                                       struct kap_toml **ret, struct kap_error *err)
 {
     if (path->kind != KAP_TOML_STRING || path->s.n == 0)
         return kap_fail(err, KAP_EINVAL, "must be the path of a file");
@@ -126,18 +125,13 @@ enum kap_status kap_config_read_secret(const struct kap_config *c, const struct 
     if (p->kind == KAP_PROP_CALL)
         KAP_TRY(parse_table(c->arena, *ret, ret, err));
     (*ret)->file = kap_str(name);
+    struct kap_secret_file *file = KAP_ARENA_NEW(c->arena, struct kap_secret_file);
+    *file = (struct kap_secret_file){ name, text.n == 0, c->secret_files };
+    c->secret_files = file;
     return KAP_OK;
 }
 
-void kap_config_each_secret_file(const struct kap_config *c, void (*fn)(void *ctx, const char *path, bool was_empty),
-                                 void *ctx)
+const struct kap_secret_file *kap_config_get_secret_files(const struct kap_config *c)
 {
-    for (const struct kap_config_state *s = c->states; s < c->states + c->nstates; s++) {
-        const size_t nprops = kap_config_count_props(s->def);
-        for (size_t i = 0; i < s->n * nprops; i++) {
-            const struct kap_toml *v = s->given_values[i / nprops][i % nprops];
-            if (v && v->file.n)
-                fn(ctx, v->file.p, v->s.n == 0 && v->nitems == 0 && v->npairs == 0);
-        }
-    }
+    return c->secret_files;
 }

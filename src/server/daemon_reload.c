@@ -14,8 +14,6 @@
 #include "config/secret_files.h"
 #include "server/reload.h"
 
-#include <sys/stat.h>
-
 /* The subjects of the problem ReloadFails. */
 #define CONFIGURATION "configuration"
 #define HTTPS_CERTIFICATE "HTTPS certificate"
@@ -46,15 +44,11 @@ static uint64_t stamp_certificates(const struct kap_daemon *d)
     return stamp;
 }
 
-static void add_stamp(void *stamp, const char *path, bool was_empty)
-{
-    *(uint64_t *)stamp += kap_stamp_file(path);
-}
-
 static uint64_t stamp_secrets(const struct kap_daemon *d)
 {
     uint64_t stamp = 0;
-    kap_config_each_secret_file(d->reload.config, add_stamp, &stamp);
+    for (const struct kap_secret_file *f = kap_config_get_secret_files(d->reload.config); f; f = f->next)
+        stamp += kap_stamp_file(f->path);
     return stamp;
 }
 
@@ -110,12 +104,15 @@ static void add_restart_key(void *ctx, const char *section, const char *key)
         kap_buf_addf(out, "%s%s%s%s", out->n ? ", " : "", section, section[0] && key[0] ? "." : "", key);
 }
 
-/* Sets the path in `ret_path` if the file had a secret, and is empty now. */
-static void find_emptied_file(void *ret_path, const char *path, bool was_empty)
+/* Returns the path of a file that had a secret for `old`, and has none for `fresh`. Returns NULL if there is none. */
+static const char *find_emptied_file(const struct kap_config *old, const struct kap_config *fresh)
 {
-    struct stat st;
-    if (!was_empty && stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
-        *(const char **)ret_path = path;
+    for (const struct kap_secret_file *now = kap_config_get_secret_files(fresh); now; now = now->next)
+        for (const struct kap_secret_file *was = kap_config_get_secret_files(old); was && now->is_empty;
+             was = was->next)
+            if (!was->is_empty && strcmp(was->path, now->path) == 0)
+                return was->path;
+    return NULL;
 }
 
 /* Reads the configuration. An automatic reload refuses a secret that has become empty, which is what `fetch >FILE`
@@ -123,13 +120,18 @@ static void find_emptied_file(void *ret_path, const char *path, bool was_empty)
 static enum kap_status read_config(struct kap_daemon *d, bool is_automatic, struct kap_config **ret,
                                    struct kap_error *err)
 {
-    const char *emptied = NULL;
+    struct kap_config *fresh;
     /* The stamps are taken first, so that a change during the reading causes another one. */
     d->reload.secrets.read_stamp = stamp_secrets(d);
     d->reload.config_file.read_stamp = stamp_config_file(d);
-    if (is_automatic)
-        kap_config_each_secret_file(d->reload.config, find_emptied_file, (void *)&emptied);
-    return emptied ? kap_fail(err, KAP_EINVAL, "%s is empty", emptied) : d->reload_fn(d->reload_ctx, ret, err);
+    KAP_TRY(d->reload_fn(d->reload_ctx, &fresh, err));
+    const char *emptied = is_automatic ? find_emptied_file(d->reload.config, fresh) : NULL;
+    if (emptied) {
+        kap_config_free(fresh);
+        return kap_fail(err, KAP_EINVAL, "%s is empty", emptied);
+    }
+    *ret = fresh;
+    return KAP_OK;
 }
 
 /* Reads the configuration again, applies what can change while the server runs, and logs the keys that cannot. Returns
@@ -251,6 +253,5 @@ static void serve_reload(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_reload[] = {
     { "POST", "//-/reload", serve_reload, KAP_FOR_CONFIG | KAP_ROUTE_WAITS, 0 },
-    { "PUT", "//-/reload", serve_reload, KAP_FOR_CONFIG | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

@@ -4,7 +4,7 @@
 
 #include "api/http/httpd.h"
 
-/* POST and PUT /-/reload, which do the same as SIGHUP and wait for the result, as in Prometheus. */
+/* POST /-/reload, which does the same as SIGHUP and waits for the result, as in Prometheus. */
 extern const struct kap_route kap_routes_reload[];
 
 #endif
