@@ -119,6 +119,17 @@ paths:
         '200': {description: It is ready.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '503': {description: It is not.}
+  /-/reload:
+    post:
+      operationId: reloadFiles
+      tags: [server]
+      summary: Read the configuration, certificates and load directory of this member again, as SIGHUP does.
+      responses:
+        '200': {description: All files were applied.}
+        '500': {description: A file cannot be used. Its previous state stays in effect., content: {text/plain: {schema: {type: string}}}}
+        '503': {description: The server is not ready or is busy., content: {text/plain: {schema: {type: string}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /ping:
     get:
       operationId: pingRoot
@@ -4353,6 +4364,7 @@ paths:
       tags: [server]
       summary: Show all statistics of the server for Prometheus.
       parameters:
+        - {name: detail, in: query, description: Adds the series of each node and edge., schema: {type: string, enum: [nodes]}}
         - {name: names, in: query, deprecated: true, description: Has no effect., schema: {type: string}}
       responses:
         '200':
@@ -4368,6 +4380,7 @@ paths:
       tags: [server]
       summary: Show all statistics of the server for Prometheus.
       parameters:
+        - {name: detail, in: query, description: Adds the series of each node and edge., schema: {type: string, enum: [nodes]}}
         - {name: names, in: query, deprecated: true, description: Has no effect., schema: {type: string}}
       responses:
         '200':

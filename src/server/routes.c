@@ -12,6 +12,7 @@
 #include "server/backup/backup.h"
 #include "server/crash/crashes.h"
 #include "server/input_log.h"
+#include "server/reload.h"
 #include "base/memory/mem.h"
 #include "api/compat/routes.h"
 #include "api/console/routes.h"
@@ -35,6 +36,7 @@ static bool get_change_warning(void *cluster, char *ret, size_t size)
 void kap_api_add_routes(struct kap_httpd *h, const struct kap_api *api)
 {
     const struct kap_route *const all[] = { kap_routes_basic,
+                                            kap_routes_reload,
                                             kap_routes_write,
                                             kap_routes_write_influxdb,
                                             kap_routes_write_prometheus,

@@ -535,6 +535,15 @@ def break_a_file_of_the_load_directory(scene):
     os.kill(scene.first.process.pid, signal.SIGHUP)
 
 
+@case('ReloadFails')
+def break_the_configuration(scene):
+    scene.start()
+    edit_config(scene.first, '[logging]', '[logging')
+    scene.first.kill(signal.SIGHUP)
+    yield {'host': 'serverA', 'files': 'configuration'}
+    edit_config(scene.first, '[logging', '[logging]')
+
+
 @case('SideloadFails')
 def break_a_file_of_sideload(scene):
     scene.start()

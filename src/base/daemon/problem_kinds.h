@@ -185,7 +185,13 @@ KIND(LOAD_FAILS, "LoadFails", "", CLUSTER, ERROR, 0, 60, 0,
      "Files of the load directory [are/were] refused",
      "A file of the [load directory](../guides/definitions.md#the-load-directory) cannot be loaded. Its former "
      "definitions stay in effect.",
-     "Correct the file that the server's log names, and send the server SIGHUP.")
+     "Correct the file that the server's log names.")
+KIND(RELOAD_FAILS, "ReloadFails", "files", MEMBER, ERROR, 0, 60, 0,
+     "A change of the {subject} on {host} [is/was] not applied",
+     "The configuration, a secret or a certificate cannot be [read again](server.md#reloading), or files of the load "
+     "directory are missing. The previous state stays in effect.",
+     "Correct the file that the server's log names. If you have removed or emptied it on purpose, send the server "
+     "SIGHUP.")
 KIND(OUTPUT_WAITS, "OutputWaits", "influxdb", CLUSTER, ERROR, 0, 0, POLLED,
      "InfluxDB {subject} [accepts/accepted] no points",
      "Points of `influxDBOut` have waited for a minute.",
@@ -354,11 +360,11 @@ KIND(SHADOW_MODE, "ShadowMode", "", MEMBER, ERROR, 0, NEVER, POLLED,
 KIND(CERTIFICATE_EXPIRES, "CertificateExpires", "key", MEMBER, WARNING, 0, 60, POLLED,
      "The certificate {subject} of {host} [is/was] about to expire",
      "The certificate expires within 14 days.",
-     "[Replace the certificate](repair.md#keys), and send the server SIGHUP.")
+     "[Replace the certificate](repair.md#keys).")
 KIND(CERTIFICATE_EXPIRED, "CertificateExpired", "key", MEMBER, CRITICAL, 0, 0, POLLED,
      "The certificate {subject} of {host} [has/had] expired",
      "Peers that verify the certificate refuse new connections.",
-     "[Replace the certificate](repair.md#keys), and send the server SIGHUP.")
+     "[Replace the certificate](repair.md#keys).")
 KIND(MAIL_PASSWORD_EXPOSED, "MailPasswordExposed", "", CLUSTER, WARNING, 0, 0, 0,
      "The mail password [crosses/crossed] the network as plain text",
      "The mail server offers no TLS. Members that had this server before their upgrade still log in, but a new member "
