@@ -243,6 +243,8 @@ class Release(ApiServer):
         self.messages = []
         self.chat = Endpoint(lambda request: self.messages.append((request.path, request.body.decode())) or 200, f'{NET}.254')
         self.addCleanup(self.chat.close)
+        self.pager = Endpoint(lambda request: (202, b'{}'), f'{NET}.254')
+        self.addCleanup(self.pager.close)
         self.values = {
             'minReadySeconds': 0, 'apply': {'timeoutSeconds': 200}, 'tls': {'secretName': 'https'},
             'dashboard': {'enabled': True}, 'rbac': {'discovery': True}, 'networkPolicy': {'httpFrom': [{'namespaceSelector': {}}]},
@@ -253,7 +255,8 @@ class Release(ApiServer):
 
     def make_routes(self, receiver, key='first'):
         return {'route': {'receiver': receiver, 'group_by': ['alertname'], 'group_wait': '0s'},
-                'receivers': [{'name': 'nobody'}, {'name': 'ops', 'slack_configs': [{'api_url': f'{self.chat.url}/{key}', 'channel': '#ops'}]}]}
+                'receivers': [{'name': 'nobody'}, {'name': 'ops', 'slack_configs': [{'api_url': f'{self.chat.url}/{key}', 'channel': '#ops'}],
+                                                   'pagerduty_configs': [{'url': self.pager.url, 'routing_key': 'key'}]}]}
 
     def run_helm(self, **changes):
         """Installs or upgrades the release, and returns the finished process."""
@@ -304,7 +307,8 @@ class Release(ApiServer):
         secret, first = self.kubelet.read_secret('kapacitor'), self.kubelet.list_members()[0]
         self.assertEqual(first.request('GET', '/kapacitor/v1/tasks', login='')[0], 401)
         first.api('GET', '/oncall/people/ann')
-        first.api('GET', '/alerts/topics/alertmanager/handlers/ops')
+        first.api('POST', '/oncall/people', {'id': 'ben', **self.values['definitions']['people/ann.yaml']})
+        self.assertEqual(self.list_handlers(), {'slack', 'pagerduty2'})
         self.check_link(first, self.page('DiskFull'))
 
         renewed = self.issue_certificate()
@@ -314,7 +318,7 @@ class Release(ApiServer):
             wait_for('the renewed certificate', lambda p=pod: ssl.get_server_certificate((p.address, 9092)) == renewed['tls.crt'], 60, every=1)
 
         self.assertNotEqual(self.run_helm(alertmanagerConfig=self.make_routes('nobody')).returncode, 0)
-        self.assertIn('would no longer notify anybody', self.kubelet.read_job_logs())
+        self.assertIn('would no longer page', self.kubelet.read_job_logs())
         self.page('AfterRefusal')
 
         self.upgrade(config=self.values['config'] + '[logging]\nformat = "json"\n', replicaCount=4)
@@ -328,8 +332,15 @@ class Release(ApiServer):
         self.assertEqual(self.kubelet.read_secret('kapacitor'), secret)
 
         self.upgrade(alertmanagerConfig=self.make_routes('nobody'), apply={'allowLostPages': True})
+        wait_for('the handlers are gone', lambda: not self.list_handlers() & {'slack', 'pagerduty2'})
+        self.upgrade(definitions={}, apply={})
         pod = self.kubelet.list_members()[0]
-        wait_for('the handler is gone', lambda: pod.request('GET', '/kapacitor/v1/alerts/topics/alertmanager/handlers/ops')[0] == 404)
+        wait_for('the person of the removed file is gone', lambda: pod.request('GET', '/kapacitor/v1/oncall/people/ann')[0] == 404)
+        pod.api('GET', '/oncall/people/ben')
+
+    def list_handlers(self):
+        """Returns the kinds of the handlers that the routes have resulted in."""
+        return {h['kind'] for h in self.kubelet.list_members()[0].api('GET', '/alerts/topics/alertmanager/handlers')['handlers']}
 
     def check_link(self, pod, message):
         """The message links to the Ingress, and the link acknowledges the alert without a login."""

@@ -29,9 +29,9 @@ definitions: {}
 
 # The job that applies these two after each install, upgrade and rollback.
 apply:
-  # Delete the definitions that have no file, of each kind that has any file. That includes those made in the console.
+  # Delete the definitions whose files you have removed from the values. Those made in the console stay.
   prune: true
-  # Apply a change even if alerts would no longer page or notify anybody.
+  # Apply a change even if alerts would lose their last person or incident service.
   allowLostPages: false
   # Go on if settings of `alertmanagerConfig` cannot be carried over. The job's log names them.
   allowLostSettings: false

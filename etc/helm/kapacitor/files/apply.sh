@@ -29,34 +29,23 @@ if [ -s $secret/prometheus-password ]; then
     echo "{permissions: [post_alerts, read_api], password-file: $secret/prometheus-password}" \
         >"$work/access/users/$(cat $secret/prometheus-username).yaml"
     # The output lists all other definitions as missing, so it is shown only after a failure.
-    kapacitor apply -secrets "$work/access" >"$work/log" || { cat "$work/log"; exit 1; }
+    kapacitor apply "$work/access" >"$work/log" || { cat "$work/log"; exit 1; }
 fi
 
-site=$work/site
-if [ -e $input/alertmanager.yml ]; then
-    status=0
-    kapacitor convert $input/alertmanager.yml "$site" || status=$?
-    if [ $status = 3 ] && [ "$ALLOW_LOST_SETTINGS" != true ]; then
-        echo "Nothing was applied. To do without these settings, set apply.allowLostSettings."
-        exit 3
-    fi
-    [ $status = 0 ] || [ $status = 3 ] || exit $status
-    mkdir -p "$site/inhibitions" # Without the folder, the last inhibit rule would go on muting after its removal.
-fi
-for file in "$input"/*/*; do
-    [ -e "$file" ] || continue
-    copy=$site/${file#"$input"/}
-    if [ -e "$copy" ]; then
-        echo "Nothing was applied. alertmanagerConfig results in ${copy#"$site"/}, so give your file another name."
-        exit 3
-    fi
-    install -D -m 600 "$file" "$copy"
-done
-[ -d "$site" ] || exit 0
-
-[ "$PRUNE" != true ] || set -- -prune
-if [ "$ALLOW_LOST_PAGES" != true ] && ! kapacitor apply -plan -fail-on-lost-pages "$@" "$site"; then
-    echo "Nothing was applied. If alerts are meant to lose their pages, set apply.allowLostPages for one upgrade."
+# `apply` only warns of the settings that it cannot carry over, while `convert` has an exit code for them.
+if [ -e $input/alertmanager.yml ] && [ "$ALLOW_LOST_SETTINGS" != true ] && ! kapacitor convert $input/alertmanager.yml "$work/trial"; then
+    echo "Nothing was applied. To do without lost settings, set apply.allowLostSettings."
     exit 3
 fi
-kapacitor apply -secrets -note "$NOTE" "$@" "$site"
+
+# Pruning needs the folder of a kind, also after its last file is gone. The owner limits it to what this job has applied.
+mkdir "$work/site"
+cd "$work/site"
+mkdir tasks templates rules handlers inhibitions silences heartbeats people schedules
+cp -RL --no-preserve=mode "$input"/* .
+rm apply.sh
+echo "helm-$STATEFUL_SET" >owner.txt
+
+[ "$PRUNE" != true ] || set -- -prune
+[ "$ALLOW_LOST_PAGES" != true ] || set -- "$@" -allow-lost-pages
+kapacitor apply -note "$NOTE" "$@" .
