@@ -14,6 +14,7 @@
 
 #include <strings.h>
 #include <unicode/uchar.h>
+#include <unicode/unorm2.h>
 
 /* The person for whom a name stands. */
 struct name {
@@ -30,23 +31,46 @@ struct kap_directory {
 
 /* --- Names --- */
 
+/* Removes the first character from `*text`, which must not be empty, and returns it. */
+static UChar32 cut_rune(struct kap_str *text)
+{
+    uint32_t rune = 0xfffd;
+    const size_t valid = kap_utf8_decode(text->p, text->n, &rune), n = KAP_MAX(valid, (size_t)1);
+    *text = kap_strn(text->p + n, text->n - n);
+    return (UChar32)rune;
+}
+
+/* Removes the first character and its combining accents from `*text`, and returns them as one character. macOS writes
+ * an umlaut as two characters, and most other systems as one. */
+static UChar32 cut_composed_rune(struct kap_str *text)
+{
+    UErrorCode status = U_ZERO_ERROR;
+    const UNormalizer2 *normalizer = unorm2_getNFCInstance(&status);
+    UChar32 rune = cut_rune(text);
+    for (struct kap_str rest = *text; rest.n && U_SUCCESS(status); *text = rest) {
+        const UChar32 composed = unorm2_composePair(normalizer, rune, cut_rune(&rest));
+        if (composed < 0)
+            break;
+        rune = composed;
+    }
+    return rune;
+}
+
 /* Appends `name` in folded case, trimmed, and with each run of white space replaced by one space. */
 static void fold_name(struct kap_str name, struct kap_buf *out)
 {
     bool after_space = false;
     while (name.n) {
-        uint32_t rune = 0xfffd;
-        const size_t valid = kap_utf8_decode(name.p, name.n, &rune), n = KAP_MAX(valid, (size_t)1);
+        const UChar32 rune = cut_composed_rune(&name);
         char bytes[4];
-        name = kap_strn(name.p + n, name.n - n);
-        if (u_isUWhiteSpace((UChar32)rune)) {
+        if (u_isUWhiteSpace(rune)) {
             after_space = out->n > 0;
             continue;
         }
         if (after_space)
             kap_buf_addc(out, ' ');
         after_space = false;
-        kap_buf_addn(out, bytes, kap_utf8_encode((uint32_t)u_foldCase((UChar32)rune, U_FOLD_CASE_DEFAULT), bytes));
+        kap_buf_addn(out, bytes, kap_utf8_encode((uint32_t)u_foldCase(rune, U_FOLD_CASE_DEFAULT), bytes));
     }
 }
 
@@ -103,6 +127,8 @@ static struct kap_str find_person(const struct kap_directory *d, struct kap_str 
         return kap_id_valid(text) ? text : KAP_STR("");
     fold_name(text, &folded);
     const struct name *name = kap_map_get(d->names, kap_buf_str(&folded));
+    if (!name && text.n > 1 && text.p[0] == '@' && text.p[1] != '@') /* A mention, as in a chat. */
+        return find_person(d, kap_strn(text.p + 1, text.n - 1));
     if (name && name->is_ambiguous) {
         kap_buf_addf(&exact, " %.*s", KAP_STR_ARG(text));
         name = kap_map_get(d->names, kap_buf_str(&exact));
@@ -172,9 +198,11 @@ static struct kap_str strip_schedule_name(struct kap_str title)
 }
 
 /* The separators between the parts of an item of a list. */
-static const char *const part_separators[] = { ":",        "|",       "(",        ")",        "[",           "]",
-                                               "<",        ">",       " - ",      " \u2013 ", " is on call", " on call",
-                                               " on-call", " oncall", "on call ", "on-call ", "oncall ",     NULL };
+static const char *const part_separators[] = { ":",        "|",           "(",        ")",        "[",
+                                               "]",        "<",           ">",        " - ",      "\u2013",
+                                               "\u2014",   " is on call", " on call", " on-call", " oncall",
+                                               "on call ", "on-call ",    "oncall ",  "primary ", "secondary ",
+                                               NULL };
 
 /* Adds the people who are a delimited part of `item`, as in "Database: ann", "Primary (ann)" or "ann on call". Returns
  * whether the item is understood, because it has such people or consists of known remarks, as "Weekend" does. A name
@@ -225,8 +253,8 @@ static void add_list(const struct kap_directory *d, struct kap_str list, bool by
 /* --- Absences --- */
 
 /* The separators between the names and remarks of a whole title. */
-static const char *const remark_separators[] = { ":",        "|", "(", ")", "[", "]",   "<",     ">", " - ",
-                                                 " \u2013 ", ",", ";", "&", "/", " + ", " and ", NULL };
+static const char *const remark_separators[] = { ":",      "|",      "(", ")", "[", "]", "<",   ">",     " - ",
+                                                 "\u2013", "\u2014", ",", ";", "&", "/", " + ", " and ", NULL };
 
 /* Returns whether a word of `text` names a person who is not in `named`. */
 static bool mentions_other_person(const struct kap_directory *d, struct kap_str text, const struct kap_named *named)
@@ -340,6 +368,60 @@ static void apply_substitutes(const struct kap_directory *d, struct kap_str titl
     ret->has_unknown = all.has_unknown && !(kap_classify_remark(unknown) && cut_subject(d, &unknown).n);
 }
 
+/* --- Attendees --- */
+
+static struct kap_str find_attendee(const struct kap_directory *d, const struct kap_attendee *a)
+{
+    const struct kap_str person = find_person(d, a->address);
+    return person.n ? person : find_person(d, a->name);
+}
+
+/* Adds the attendees whom a duty is for, and records the first unknown one. Those are the required guests. Without any
+ * it is the organizer, unless the title names somebody else. */
+static void add_attendees_on_duty(const struct kap_directory *d, const struct kap_calendar_label *label,
+                                  struct kap_named *ret)
+{
+    bool skips_organizer = ret->has_unknown;
+    for (size_t i = 0; i < label->nattendees; i++)
+        skips_organizer |= !label->attendees[i].is_optional && !label->attendees[i].is_organizer;
+    for (size_t i = 0; i < label->nattendees; i++) {
+        const struct kap_attendee *a = &label->attendees[i];
+        if (a->is_optional || (a->is_organizer && skips_organizer))
+            continue;
+        const struct kap_str person = find_attendee(d, a);
+        add_person(ret, person);
+        if (!person.n && !ret->has_unknown) {
+            ret->has_unknown = true;
+            ret->unknown = a->name.n ? a->name : a->address;
+        }
+    }
+}
+
+/* Finds the people of an entry whose title, `names`, has no known person. Attendees who have no clear duty are only a
+ * guess, or the guests of each meeting would take the pager. */
+static void add_attendees(const struct kap_directory *d, const struct kap_calendar_label *label, struct kap_str names,
+                          struct kap_named *ret)
+{
+    const struct kap_str rest = strip_remarks(names);
+    /* "On call: anne" has a name, whereas the other word of "Database on call" is rather the team. */
+    ret->has_unknown = ret->has_unknown && ret->is_duty && rest.p > names.p;
+    ret->unknown = rest;
+    for (size_t i = 0; i < label->nattendees; i++)
+        if (kap_str_eq(label->attendees[i].name, rest))
+            ret->has_unknown = false;
+    if (ret->is_duty || label->nattendees == 1)
+        add_attendees_on_duty(d, label, ret);
+    if (ret->n)
+        return;
+    for (size_t i = 0; i < label->nattendees; i++)
+        add_person(ret, find_attendee(d, &label->attendees[i]));
+    ret->is_guess = ret->n > 0;
+    if (!ret->is_guess) {
+        ret->has_unknown = true;
+        ret->unknown = rest;
+    }
+}
+
 void kap_directory_find(const struct kap_directory *d, const struct kap_calendar_label *label, struct kap_named *ret)
 {
     const struct kap_str names = strip_schedule_name(label->title);
@@ -356,13 +438,9 @@ void kap_directory_find(const struct kap_directory *d, const struct kap_calendar
         remarks |= KAP_REMARK_DUTY;
     else if (!is_name && kap_map_len(d->names))
         apply_substitutes(d, names, label->is_out_of_office ? KAP_REMARK_ABSENCE : 0, ret);
+    ret->is_duty = label->is_duty || (remarks & KAP_REMARK_DUTY);
     if (kap_remarks_mean_absence(remarks))
         *ret = (struct kap_named){ .is_absence = true };
-    if (ret->n || ret->is_absence)
-        return;
-    for (size_t i = 0; i < label->nattendees; i++)
-        if (!add_if_person(d, label->attendees[i].address, ret))
-            (void)add_if_person(d, label->attendees[i].name, ret);
-    ret->has_unknown = ret->n == 0;
-    ret->unknown = strip_remarks(names);
+    else if (ret->n == 0)
+        add_attendees(d, label, names, ret);
 }

@@ -28,10 +28,14 @@ struct kap_named {
     size_t n;
     /* The entry is an absence or is cancelled, and so names nobody. */
     bool is_absence;
+    /* The title, the category or the calendar program says that the entry is a duty. */
+    bool is_duty;
+    /* The people are only guests of an entry that may as well be a meeting. */
+    bool is_guess;
     /* A name was not recognized, and `unknown` has it. */
     bool has_unknown;
-    /* The first name in the title that matches no person, or the title without its known remarks if neither the title
-     * nor an attendee names anybody. It is valid only if `has_unknown` is set. */
+    /* The first name of the title or of a required attendee that matches no person, or the title without its known
+     * remarks if neither the title nor an attendee names anybody. It is valid only if `has_unknown` is set. */
     struct kap_str unknown;
 };
 /* Finds the people whom an entry names. `label` has the entry's title and attendees, and the attendees count only if

@@ -39,7 +39,8 @@ static struct kap_calendar_label copy_label(const struct kap_calendar_label *fro
     to.attendees = KAP_ARENA_ARRAY(arena, struct kap_attendee, from->nattendees + 1);
     for (size_t i = 0; i < from->nattendees; i++)
         to.attendees[i] = (struct kap_attendee){ kap_arena_str(arena, from->attendees[i].address),
-                                                 kap_arena_str(arena, from->attendees[i].name) };
+                                                 kap_arena_str(arena, from->attendees[i].name),
+                                                 from->attendees[i].is_optional, from->attendees[i].is_organizer };
     return to;
 }
 

@@ -11,6 +11,7 @@
 #include "oncall/impl.h"
 
 #include "base/time/printed_time.h"
+#include "base/time/time_input.h"
 #include "oncall/read.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
@@ -151,6 +152,15 @@ static void complete_time(const struct kap_tz *tz, int64_t now_ns, json_t *json,
         kap_json_set_time(json, key, time_ns);
 }
 
+/* Rewrites a "to" that is a duration, such as "8h", as the time that long after "from". */
+static void complete_duration(json_t *json)
+{
+    int64_t from_ns, length_ns, to_ns;
+    if (kap_parse_typed_duration(kap_json_get_str(json, "to"), &length_ns, NULL) == KAP_OK &&
+        read_time(json, "from", &from_ns, NULL) == KAP_OK && !__builtin_add_overflow(from_ns, length_ns, &to_ns))
+        kap_json_set_time(json, "to", to_ns);
+}
+
 /* Records the creation time of the new override `v` in `json`. The time is made later than that of every override that
  * it overlaps, so that the new one wins even if another member's clock is ahead. */
 static void set_creation_time(const struct kap_oncall *o, const struct override *v, bool has_own_id, int64_t now_ns,
@@ -185,6 +195,7 @@ static enum kap_status complete_override(const struct kap_oncall *o, json_t *jso
         kap_json_set_time(json, "from", now_ns);
     complete_time(p ? p->schedule->tz : NULL, now_ns, json, "from");
     complete_time(p ? p->schedule->tz : NULL, now_ns, json, "to");
+    complete_duration(json);
     json_object_del(json, "made");
     if (!has_own_id)
         set_id(json, now_ns / KAP_MS);

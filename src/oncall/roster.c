@@ -28,13 +28,14 @@ struct roster_builder {
 };
 
 /* Adds a problem to the roster, or extends the time of the one with the same text. */
-static void add_problem(struct roster_builder *m, struct kap_str text, int64_t until_ns)
+static void add_problem(struct roster_builder *m, enum kap_roster_problem_kind kind, struct kap_str text,
+                        int64_t until_ns)
 {
     struct kap_roster *r = m->roster;
     size_t *number = kap_map_get(m->problems, text);
     if (!number) {
         r->problems = KAP_ARENA_GROW(r->arena, r->problems, r->nproblems);
-        r->problems[r->nproblems] = (struct kap_roster_problem){ kap_arena_str(r->arena, text), until_ns };
+        r->problems[r->nproblems] = (struct kap_roster_problem){ kap_arena_str(r->arena, text), until_ns, kind };
         number = KAP_ARENA_NEW(r->arena, size_t);
         *number = r->nproblems++;
         kap_map_put(m->problems, text, number);
@@ -45,7 +46,8 @@ static void add_problem(struct roster_builder *m, struct kap_str text, int64_t u
 static void report_too_many_people(struct roster_builder *m, int64_t until_ns)
 {
     _Static_assert(KAP_ON_CALL_PEOPLE == 16, "the message has the number");
-    add_problem(m, KAP_STR("the calendar has more than 16 people on call at the same time; the others are left out"),
+    add_problem(m, KAP_ROSTER_MISTAKE,
+                KAP_STR("the calendar has more than 16 people on call at the same time; the others are left out"),
                 until_ns);
 }
 
@@ -66,39 +68,63 @@ static struct kap_str intern_person(struct roster_builder *m, struct kap_str per
     return *own;
 }
 
-/* Returns the people whom a label names. An absence or an unknown name adds a problem that lasts until `until_ns`. */
-static struct kap_people resolve_label(struct roster_builder *m, const struct kap_directory *directory,
-                                       const struct kap_calendar_label *label, int64_t until_ns,
-                                       struct kap_arena *arena)
+/* The people whom a label names, and the priority of their duties. */
+struct label_people {
+    struct kap_people people;
+    int priority;
+};
+
+/* Adds a problem that lasts until `until_ns` if the label is an absence, has an unknown name or is no clear duty. */
+static void report_label(struct roster_builder *m, const struct kap_calendar_label *label,
+                         const struct kap_named *named, int64_t until_ns)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const struct kap_str title = kap_utf8_cut(label->title, MAX_QUOTED_BYTES);
+    enum kap_roster_problem_kind kind = KAP_ROSTER_OTHER_ENTRY;
+    if (named->is_absence) {
+        kind = KAP_ROSTER_ABSENCE;
+        kap_buf_addf(&text, "calendar entry \"%.*s\" is an absence or is cancelled: it puts nobody on call",
+                     KAP_STR_ARG(title));
+    } else if (named->has_unknown) {
+        /* Several words, as in "Release 3.0", are probably a name only in an entry that is a shift. */
+        if (named->is_duty || named->n || !named->unknown.n || !memchr(named->unknown.p, ' ', named->unknown.n))
+            kind = KAP_ROSTER_MISTAKE;
+        kap_buf_addf(&text, "there is no person \"%.*s\": this name in the calendar is left out",
+                     KAP_STR_ARG(kap_utf8_cut(named->unknown, MAX_QUOTED_BYTES)));
+    } else if (named->is_guess) {
+        kap_buf_addf(&text,
+                     "calendar entry \"%.*s\" is not clearly a shift: its guests are on call only if nobody else is",
+                     KAP_STR_ARG(title));
+    }
+    if (text.n)
+        add_problem(m, kind, kap_buf_str(&text), until_ns);
+}
+
+/* Returns the people whom a label names, and reports its problem, which lasts until `until_ns`. */
+static struct label_people resolve_label(struct roster_builder *m, const struct kap_directory *directory,
+                                         const struct kap_calendar_label *label, int64_t until_ns,
+                                         struct kap_arena *arena)
+{
     struct kap_named named;
     kap_directory_find(directory, label, &named);
     const struct kap_people people = { KAP_ARENA_ARRAY(arena, struct kap_str, named.n + 1), named.n };
     for (size_t i = 0; i < named.n; i++)
         people.v[i] = intern_person(m, named.people[i]);
-    if (named.is_absence)
-        kap_buf_addf(&text, "calendar entry \"%.*s\" is an absence or is cancelled: it puts nobody on call",
-                     KAP_STR_ARG(kap_utf8_cut(label->title, MAX_QUOTED_BYTES)));
-    else if (named.has_unknown)
-        kap_buf_addf(&text, "there is no person \"%.*s\": this name in the calendar is left out",
-                     KAP_STR_ARG(kap_utf8_cut(named.unknown, MAX_QUOTED_BYTES)));
-    if (text.n)
-        add_problem(m, kap_buf_str(&text), until_ns);
-    return people;
+    report_label(m, label, &named, until_ns);
+    return (struct label_people){ people, named.is_guess ? KAP_DUTY_GUESSED : label->priority };
 }
 
 /* Returns an array with the people of each label. A label that has no entries, because they were omitted, gets none. */
-static struct kap_people *resolve_labels(struct roster_builder *m, const struct kap_calendar *c,
-                                         const struct kap_directory *directory, struct kap_arena *arena)
+static struct label_people *resolve_labels(struct roster_builder *m, const struct kap_calendar *c,
+                                           const struct kap_directory *directory, struct kap_arena *arena)
 {
-    struct kap_people *people = KAP_ARENA_ARRAY(arena, struct kap_people, c->nlabels + 1);
+    struct label_people *people = KAP_ARENA_ARRAY(arena, struct label_people, c->nlabels + 1);
     int64_t *until_ns = KAP_ARENA_ARRAY(arena, int64_t, c->nlabels + 1);
     for (size_t i = 0; i < c->n; i++)
         until_ns[c->v[i].label] = KAP_MAX(until_ns[c->v[i].label], c->v[i].to_ns);
     for (size_t i = 0; i < c->n; i++) {
         const size_t label = c->v[i].label;
-        if (!people[label].v)
+        if (!people[label].people.v)
             people[label] = resolve_label(m, directory, &c->labels[label], until_ns[label], arena);
     }
     return people;
@@ -141,7 +167,7 @@ static void add_shift(struct roster_builder *m, int64_t from_ns, int64_t to_ns)
 {
     struct kap_roster *r = m->roster;
     const size_t first = r->n;
-    int highest = 0;
+    int highest = KAP_DUTY_GUESSED;
     for (size_t i = 0; i < m->nopen; i++)
         highest = KAP_MAX(highest, m->open[i].priority);
     for (size_t i = 0; i < m->nopen; i++) {
@@ -158,6 +184,7 @@ static void add_shift(struct roster_builder *m, int64_t from_ns, int64_t to_ns)
     bool continues = n == first - m->last_shift;
     for (size_t i = 0; i < n && continues; i++)
         continues = r->v[m->last_shift + i].to_ns == from_ns &&
+                    (r->v[m->last_shift + i].priority == KAP_DUTY_GUESSED) == (highest == KAP_DUTY_GUESSED) &&
                     r->v[m->last_shift + i].person.p == r->v[first + i].person.p;
     for (size_t i = 0; i < n && continues; i++)
         r->v[m->last_shift + i].to_ns = to_ns;
@@ -168,15 +195,15 @@ static void add_shift(struct roster_builder *m, int64_t from_ns, int64_t to_ns)
 }
 
 /* Sweeps through the calendar's entries and appends all shifts. `people` is indexed by label. */
-static void add_shifts(struct roster_builder *m, const struct kap_calendar *c, const struct kap_people *people)
+static void add_shifts(struct roster_builder *m, const struct kap_calendar *c, const struct label_people *people)
 {
     size_t next = 0;
     for (int64_t time_ns = c->n ? c->v[0].from_ns : INT64_MAX; time_ns < INT64_MAX;) {
         for (; next < c->n && c->v[next].from_ns == time_ns; next++) {
             const struct kap_calendar_entry *e = &c->v[next];
-            for (size_t i = 0; i < people[e->label].n; i++)
-                open_duty(m,
-                          (struct kap_duty){ people[e->label].v[i], time_ns, e->to_ns, c->labels[e->label].priority });
+            const struct label_people *named = &people[e->label];
+            for (size_t i = 0; i < named->people.n; i++)
+                open_duty(m, (struct kap_duty){ named->people.v[i], time_ns, e->to_ns, named->priority });
         }
         const int64_t ends_ns = close_duties(m, time_ns), begins_ns = next < c->n ? c->v[next].from_ns : INT64_MAX;
         add_shift(m, time_ns, KAP_MIN(ends_ns, begins_ns));

@@ -8,6 +8,17 @@
 
 #include "oncall/directory.h"
 
+/* What a problem is about, with the most important kind first. */
+enum kap_roster_problem_kind {
+    /* Somebody who should be on call is probably left out. */
+    KAP_ROSTER_MISTAKE,
+    /* An entry is probably no shift. */
+    KAP_ROSTER_OTHER_ENTRY,
+    /* An entry is an absence or is cancelled. */
+    KAP_ROSTER_ABSENCE,
+    KAP_ROSTER_PROBLEM_KINDS,
+};
+
 struct kap_roster {
     struct kap_arena *arena;
     /* The duties, each of which is one person with a range of time. They are sorted by time, and any two have the same
@@ -21,6 +32,7 @@ struct kap_roster {
         struct kap_str text;
         /* The end of the last entry that has this problem. */
         int64_t until_ns;
+        enum kap_roster_problem_kind kind;
     } * problems;
     size_t nproblems;
 };

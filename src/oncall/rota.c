@@ -1,7 +1,7 @@
 /* Computes who is on call in a schedule. schedule.h declares the exported functions: kap_schedule_at() finds the people
  * at one time, kap_schedule_next_change() the next time at which they may change, and kap_schedule_each_shift() lists
  * the shifts in a range. An override, which puts a person on call for a limited time, has precedence. Then comes the
- * calendar, and then the last rotation that applies.
+ * calendar, and then the last rotation that applies, and then the duties that are only guessed from the calendar.
  *
  * In a rotation people take turns, and a change is a weekly time at which a turn can end, such as Monday 09:00. A duty
  * is one person with a range of time, from an override or the calendar. Days count from 1970-01-01, and days and
@@ -107,15 +107,16 @@ static struct kap_duties find_calendar_shift(struct kap_duties calendar, int64_t
 size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                        int64_t time_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
+    const struct kap_duties entries = find_calendar_shift(calendar, time_ns);
     size_t n = find_people_on_duty(overrides, time_ns, true, ret);
-    if (n == 0)
-        n = find_people_on_duty(find_calendar_shift(calendar, time_ns), time_ns, false, ret);
+    if (n == 0 && entries.n && entries.v[0].priority != KAP_DUTY_GUESSED)
+        n = find_people_on_duty(entries, time_ns, false, ret);
     for (size_t i = s->nrotations; n == 0 && i-- > 0;) {
         const int64_t person = find_rotation_person(s, &s->rotations[i], time_ns);
         if (person >= 0)
             ret[n++] = s->rotations[i].people.v[person];
     }
-    return n;
+    return n ? n : find_people_on_duty(entries, time_ns, false, ret);
 }
 
 /* Lowers `*next_ns` to `at_ns` if that is earlier, but still later than `after_ns`. */

@@ -11,7 +11,8 @@
  * minutes.
  *
  * An override, which puts a person on call for a limited time, has precedence. Then comes an entry of the calendar, and
- * then the last rotation that applies. A round is one pass through the steps for an alert.
+ * then the last rotation that applies. The guests of an entry that is not clearly a duty come last. A round is one pass
+ * through the steps for an alert.
  *
  * A schedule owns its contents, and is read-only once parsed. */
 #ifndef KAP_ONCALL_SCHEDULE_H
@@ -77,6 +78,9 @@ struct kap_schedule {
     int64_t repeat_ns;
 };
 
+/* The priority of a duty that is only guessed from the guests of a calendar's entry. It is below that of rotations. */
+enum { KAP_DUTY_GUESSED = -1 };
+
 /* One person who is on call for a range of time, because of an override or an entry of a calendar. The range excludes
  * `to_ns`. */
 struct kap_duty {
@@ -92,6 +96,8 @@ struct kap_duties {
 /* Parses a schedule in the format above, in which the key "schedule" may replace "id". The caller frees the result. */
 enum kap_status kap_schedule_read(const json_t *json, struct kap_schedule **ret, struct kap_error *err);
 void kap_schedule_free(struct kap_schedule *s); /* Accepts NULL. */
+/* Returns the zone that people usually mean by an abbreviation such as "EST", or NULL if there is none. */
+const char *kap_schedule_find_region_zone(struct kap_str abbreviation);
 /* These convert a definition, in place, to its stored form and back. "repeat": "never" is stored within the member
  * "about". A member of release 0.7.0 would refuse that value, and so lose the schedule with all its pages. It skips
  * "about", and does not repeat a schedule without "repeat". */

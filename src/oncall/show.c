@@ -24,8 +24,8 @@
 
 /* How far ahead a schedule is checked for times when nobody is on call. */
 #define GAP_CHECK_NS (30 * 24 * KAP_HOUR)
-/* The most problems that are written for one schedule. */
-enum { MAX_PROBLEMS = 20 };
+/* The most problems of one kind that are written for a schedule: of gaps and mistakes, and of harmless entries. */
+enum { MAX_PROBLEMS = 20, MAX_REMARKS = 5 };
 
 static void write_people(struct kap_json *j, const char *key, const struct kap_str *v, size_t n)
 {
@@ -54,16 +54,27 @@ struct problem_writer {
     struct kap_json *j;
     /* The unknown people who have been reported. */
     struct kap_map *seen;
-    /* Number of problems found, including those beyond MAX_PROBLEMS, which are not written. */
-    size_t n;
-    /* How many of them are times when nobody is on call. */
-    size_t ngaps;
+    /* Number of problems of the present kind, including those beyond `limit`, which are not written. */
+    size_t n, limit;
 };
 
 static void add_problem(struct problem_writer *p, struct kap_str text)
 {
-    if (p->n++ < MAX_PROBLEMS)
+    if (p->n++ < p->limit)
         kap_json_str(p->j, text);
+}
+
+/* Ends a kind of problems with a message that counts those beyond the limit. `kind` describes them in the plural.
+ * Returns how many messages the kind has got. */
+static size_t end_kind(struct problem_writer *p, const char *kind)
+{
+    const size_t n = p->n;
+    p->n = 0;
+    if (n <= p->limit)
+        return n;
+    KAP_AUTO_FREE char *text = kap_asprintf("further %s: %zu", kind, n - p->limit);
+    kap_json_cstr(p->j, text);
+    return p->limit + 1;
 }
 
 /* Appends a time like "2027-01-04 09:00", in the schedule's zone. */
@@ -79,7 +90,6 @@ static void report_if_gap(void *ctx, const struct kap_shift *shift)
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     if (shift->n)
         return;
-    p->ngaps += p->n < MAX_PROBLEMS;
     kap_buf_adds(&b, "nobody is on call from ");
     append_local_time(&b, p->plan->schedule, shift->from_ns);
     kap_buf_adds(&b, " to ");
@@ -110,15 +120,33 @@ static void add_unknown_schedules(struct problem_writer *p)
     }
 }
 
+static void add_roster_problems(struct problem_writer *p, enum kap_roster_problem_kind kind, int64_t now_ns)
+{
+    const struct kap_roster *roster = oncall_get_roster(p->plan);
+    for (size_t i = 0; i < roster->nproblems; i++)
+        if (roster->problems[i].kind == kind && roster->problems[i].until_ns > now_ns)
+            add_problem(p, roster->problems[i].text);
+}
+
+/* Adds the problems of the calendar's entries. Each kind has its own limit, so that none hides another. */
 static void add_calendar_problems(struct problem_writer *p, int64_t now_ns)
 {
     const struct kap_calendar *calendar = p->plan->calendar;
-    const struct kap_roster *roster = oncall_get_roster(p->plan);
-    for (size_t i = 0; calendar && i < calendar->nproblems; i++)
+    _Static_assert((int)KAP_CALENDAR_PROBLEMS == (int)MAX_PROBLEMS, "the omitted problems are those beyond the limit");
+    if (!calendar)
+        return;
+    add_roster_problems(p, KAP_ROSTER_MISTAKE, now_ns);
+    (void)end_kind(p, "unknown names in the calendar");
+    for (size_t i = 0; i < calendar->nproblems; i++)
         add_problem(p, calendar->problems[i]);
-    for (size_t i = 0; i < roster->nproblems; i++)
-        if (roster->problems[i].until_ns > now_ns)
-            add_problem(p, roster->problems[i].text);
+    p->n += calendar->nomitted_problems;
+    (void)end_kind(p, "invalid calendar entries");
+    p->limit = MAX_REMARKS;
+    add_roster_problems(p, KAP_ROSTER_OTHER_ENTRY, now_ns);
+    (void)end_kind(p, "calendar entries that are not clearly the shift of a known person");
+    add_roster_problems(p, KAP_ROSTER_ABSENCE, now_ns);
+    (void)end_kind(p, "absences and cancelled entries in the calendar");
+    p->limit = MAX_PROBLEMS;
 }
 
 /* Writes the key "problems" with the messages for one schedule, and in "gaps" how many at its end are about times when
@@ -126,7 +154,7 @@ static void add_calendar_problems(struct problem_writer *p, int64_t now_ns)
 static void write_problems(const struct kap_oncall *o, const struct plan *plan, struct kap_duties overrides,
                            int64_t now_ns, struct kap_json *j)
 {
-    struct problem_writer p = { o, plan, j, kap_map_new(), 0, 0 };
+    struct problem_writer p = { o, plan, j, kap_map_new(), .limit = MAX_PROBLEMS };
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_json_member_array(j, "problems");
     for (size_t i = 0; i < json_array_size(plan->problems); i++)
@@ -135,17 +163,18 @@ static void write_problems(const struct kap_oncall *o, const struct plan *plan, 
         kap_buf_addf(&b, "the calendar cannot be read: %s", plan->calendar_error);
         add_problem(&p, kap_buf_str(&b));
     }
-    add_calendar_problems(&p, now_ns);
     oncall_each_person(plan, report_if_unknown, &p);
     for (size_t i = 0; i < overrides.n; i++)
         if (overrides.v[i].to_ns > now_ns)
             report_if_unknown(&p, overrides.v[i].person);
     add_unknown_schedules(&p);
-    /* The gaps come last, because there may be many, and the problems above are often their cause. */
+    (void)end_kind(&p, "mistakes in the schedule");
+    add_calendar_problems(&p, now_ns);
     kap_schedule_each_shift(plan->schedule, oncall_get_calendar_duties(plan), overrides, now_ns, now_ns + GAP_CHECK_NS,
                             report_if_gap, &p);
+    const size_t ngaps = end_kind(&p, "times when nobody is on call");
     kap_json_array_end(j);
-    kap_json_member_u64(j, "gaps", p.ngaps);
+    kap_json_member_u64(j, "gaps", ngaps);
     kap_map_free(p.seen);
 }
 

@@ -130,6 +130,39 @@ class Calendars(unittest.TestCase):
         self.assertEqual([s['people'] for s in later['shifts']], [['ben']])
         self.assertIn(f'DTSTART:{at(-1, "%Y%m%dT%H%M%SZ")}\r\n', self.a.request('GET', '/kapacitor/v1/oncall/schedules/db.ics')[1])
 
+    def write_calendar(self, *entries):
+        """Each entry is its first day from now, its number of days, and further lines."""
+        path = self.cluster.folder / 'team.ics'
+        events = (f'BEGIN:VEVENT\nDTSTART:{at(day, "%Y%m%dT%H%M%SZ")}\nDURATION:P{days}D\n{lines}\nEND:VEVENT\n' for day, days, lines in entries)
+        path.write_text(f'BEGIN:VCALENDAR\n{"".join(events)}END:VCALENDAR\n')
+        return str(path)
+
+    def test_the_guests_of_a_meeting_are_on_call_only_if_nobody_else_is(self):
+        guests = '\nATTENDEE;CN=ann:mailto:a@example.org\nATTENDEE;CN=eva:mailto:e@example.org'
+        calendar = self.write_calendar((-1, 2, 'SUMMARY:Sprint planning' + guests), (1, 1, 'SUMMARY:On call' + guests))
+        for name, more, shifts in (('team', {'rotations': [{'people': 'ben'}]}, [['ben'], ['ann', 'eva'], ['ben']]), ('only', {}, [['ann', 'eva'], []])):
+            self.a.post('/oncall/schedules', {'id': name, 'calendar': calendar, **more})
+            wait_for('the remark', lambda n=name: '"Sprint planning" is not clearly a shift' in str(self.schedule(n)['problems']))
+            self.assertEqual([s['people'] for s in self.a.get(f'/oncall/schedules/{name}/shifts')['shifts']], shifts)
+
+    def test_the_check_lists_gaps_first_and_counts_what_it_omits(self):
+        remarks = [(1, 1, f'SUMMARY:{title} 3.{n}') for title in ('Release', 'Vacation') for n in range(22)]
+        invalid = [(1, 1, 'SUMMARY:ann\nRRULE:FREQ=NEVER')] * 23
+        calendar = self.write_calendar(*remarks, *invalid, (-1, 10, 'SUMMARY:ann'), (9, 2, 'SUMMARY:Benn'), (11, 40, 'SUMMARY:eva'))
+        self.a.post('/oncall/schedules', {'id': 'db', 'calendar': calendar})
+        wait_for('the calendar', lambda: self.schedule('db')['on-call'] == ['ann'])
+        lines = [line for line in self.a.client('kapacitor', 'oncall', 'check', check=False)[1].splitlines() if line.startswith('db: ')]
+        self.assertEqual(lines[:2], [f'db: nobody is on call from {at(9, "%F %R")} to {at(11, "%F %R")}',
+                                     'db: there is no person "Benn": this name in the calendar is left out'])
+        self.assertEqual([line.rsplit(' ', 1)[1] for line in lines if line.startswith('db: further ')], ['3', '17', '17'])
+
+    def test_a_zone_that_is_probably_a_mistake_gets_a_suggestion(self):
+        schedule = {'id': 'db', 'rotations': [{'people': 'ann'}]}
+        for zone, meant in ('europe/berlin', 'Europe/Berlin'), ('Tokyo', 'Asia/Tokyo'), ('PST', 'America/Los_Angeles'):
+            self.assertIn(f'did you mean \\"{meant}', self.a.request('POST', '/kapacitor/v1/oncall/schedules', schedule | {'zone': zone})[1])
+        self.a.post('/oncall/schedules', schedule | {'zone': 'EST'})
+        self.assertRegex(self.a.client('kapacitor', 'oncall', 'check')[1], r'(?s)(?=.*did you mean America/New_York).*1 schedule: somebody')
+
     def test_people_and_schedules_are_exported_and_pruned(self):
         folder = self.cluster.folder / 'export'
         self.a.post('/oncall/schedules', {'schedule': '007', 'rotations': [{'people': ['ann'], 'from': '2020-01-06', 'change': '09:00'}]})

@@ -151,6 +151,12 @@ class Writing(Team):
             for override in overrides:
                 self.call('DELETE', f'/oncall/overrides/{override["id"]}')
 
+    def test_the_end_of_an_override_may_be_its_length(self):
+        self.start()
+        self.define_team()
+        self.server.client('kapacitor', 'oncall', 'override', '-from', in_days(1), '-to', '48h', 'db', 'eva')
+        self.assertEqual(self.list_shifts(5), [(['ann'], in_days(1)), (['eva'], in_days(3)), (['ann'], in_days(5))])
+
     def test_a_weekend_and_a_phone_number_as_people_write_them(self):
         self.start()
         files = {'people/ann.yaml': f'contacts:\n- kind: twilio\n  options:\n    to: {ANN}\n    call: true\n',

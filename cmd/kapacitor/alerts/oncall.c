@@ -24,7 +24,7 @@ static bool is_forced, tells;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "from", &from,
       "When it begins, such as '2027-01-04 18:00' in the zone of the schedule. Default: now." },
-    { KAP_FLAG_STRING, "to", &to, "When it ends." },
+    { KAP_FLAG_STRING, "to", &to, "When it ends, or how long it lasts, such as 8h." },
     { KAP_FLAG_STRING, "away", &away,
       "A person whom the step `everybody` leaves out meanwhile, as during an illness." },
     { KAP_FLAG_BOOL, "tell", &tells, "Send a message to the person, and to those who are replaced." },
@@ -156,15 +156,17 @@ static int list_people(struct kap_client *c)
     return kap_command_print(&out);
 }
 
-/* Appends a text "ID: PROBLEM", preceded by `prefix`, to the array `out` for each problem of the people or schedules in
- * `list`. */
-static void add_problems(const json_t *list, const char *prefix, json_t *out)
+/* Appends a text "ID: PROBLEM", preceded by `prefix`, to the array `out` for problems of the people or schedules in
+ * `list`. `wants_gaps` selects the times when nobody is on call, and otherwise it takes all other problems. */
+static void add_problems(const json_t *list, const char *prefix, bool wants_gaps, json_t *out)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *one = json_array_get(list, i), *problems = json_object_get(one, "problems");
-        for (size_t k = 0; k < json_array_size(problems); k++)
-            json_array_append_new(out, json_sprintf("%s%s: %s", prefix, kap_json_get_cstr(one, "id"),
-                                                    json_string_value(json_array_get(problems, k))));
+        const size_t n = json_array_size(problems), ngaps = (size_t)kap_json_get_int(one, "gaps");
+        for (size_t k = 0; k < n; k++)
+            if ((k + ngaps >= n) == wants_gaps)
+                json_array_append_new(out, json_sprintf("%s%s: %s", prefix, kap_json_get_cstr(one, "id"),
+                                                        json_string_value(json_array_get(problems, k))));
     }
 }
 
@@ -209,21 +211,22 @@ static int check_schedules(struct kap_client *c)
         return kap_program_report_error(&err);
     const json_t *schedules = json_object_get(response, "schedules");
     json_t *problems = json_array();
-    add_problems(schedules, "", problems);
+    add_problems(schedules, "", true, problems);
+    add_problems(schedules, "", false, problems);
     warn_about_contacts(c, json_object_get(response, "people"));
     const json_t *warnings = json_object_get(response, "warnings");
     for (size_t i = 0; i < json_array_size(warnings); i++)
         fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
     if (!kap_command_json)
         print_schedule_hints(c);
-    add_problems(json_object_get(response, "people"), "person ", problems);
+    add_problems(json_object_get(response, "people"), "person ", false, problems);
     json_array_extend(problems, json_object_get(response, "problems"));
     for (size_t i = 0; i < json_array_size(problems); i++)
         kap_buf_addf(&out, "%s\n", json_string_value(json_array_get(problems, i)));
     const bool has_problems = out.n > 0;
     if (!has_problems)
-        kap_buf_addf(&out, "%zu schedules: somebody is on call at any time of the next 30 days\n",
-                     json_array_size(schedules));
+        kap_buf_addf(&out, "%zu schedule%s: somebody is on call at any time of the next 30 days\n",
+                     json_array_size(schedules), json_array_size(schedules) == 1 ? "" : "s");
     json_decref(response);
     (void)(kap_command_json ? kap_command_print_json(json_pack("{s:O}", "problems", problems))
                             : kap_command_print(&out));

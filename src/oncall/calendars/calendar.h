@@ -18,17 +18,21 @@ enum { KAP_CALENDAR_BYTES = 16 << 20, KAP_CALENDAR_ENTRIES = 100000, KAP_CALENDA
 struct kap_calendar_label {
     /* The event's SUMMARY, without a priority prefix such as "[L2]". */
     struct kap_str title;
-    /* The attendees, without those who have declined or do not participate. Each has a mail address and a display
-     * name. */
+    /* The attendees, without rooms and those who have declined or do not participate. Each has a mail address and a
+     * display name. */
     struct kap_attendee {
         struct kap_str address, name;
+        /* The attendee has the role OPT-PARTICIPANT; the attendee is the event's ORGANIZER. */
+        bool is_optional, is_organizer;
     } * attendees;
     size_t nattendees;
     /* Among overlapping entries the highest priority wins. It is n for the title prefix "[Ln]", plus 100 for
      * PRIORITY:1, as in Grafana OnCall. */
     int priority;
-    /* The event has X-MICROSOFT-CDO-BUSYSTATUS:OOF, so Outlook shows its time as "Away". */
+    /* Outlook shows the event's time as "Away", or Confluence has it as leave or travel. */
     bool is_out_of_office;
+    /* The event's category or a priority prefix says that it is a duty. */
+    bool is_duty;
 };
 
 /* One repetition of an event. */
@@ -49,6 +53,8 @@ struct kap_calendar {
     /* Messages about events that were not fully understood. */
     struct kap_str problems[KAP_CALENDAR_PROBLEMS];
     size_t nproblems;
+    /* Number of further such events, for whose messages there was no space. */
+    size_t nomitted_problems;
     /* Number of events that were omitted because they exceeded a limit. */
     size_t left_out;
 };

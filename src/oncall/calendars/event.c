@@ -8,6 +8,7 @@
 
 #include "base/memory/mem.h"
 #include "base/text/text.h"
+#include "oncall/calendars/absence.h"
 
 /* Limits for a value quoted in a message, for a title, and for the attendees of one event. */
 enum { MAX_QUOTED_BYTES = 60, TITLE_BYTES = 1000, MAX_ATTENDEES = 100 };
@@ -39,8 +40,12 @@ void event_report_problem(struct calendar_reader *r, const struct event *e)
     struct kap_calendar *c = r->calendar;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_ical_time start;
-    if (e->problem.n == 0 || c->nproblems == KAP_CALENDAR_PROBLEMS)
+    if (e->problem.n == 0)
         return;
+    if (c->nproblems == KAP_CALENDAR_PROBLEMS) {
+        c->nomitted_problems++;
+        return;
+    }
     const struct kap_str title = shorten_for_message(r, kap_ical_value(e->source, "SUMMARY"));
     const struct kap_str day = kap_utf8_cut(kap_ical_value(e->source, "DTSTART"), DATE);
     kap_buf_addf(&text, "calendar entry \"%.*s\"", KAP_STR_ARG(title));
@@ -172,24 +177,48 @@ static void read_title(struct kap_str s, struct kap_calendar_label *ret)
     int64_t level;
     if (end && kap_str_to_i64(kap_strn(s.p + 2, (size_t)(end - s.p) - 2), &level) && level >= 0 && level < 100) {
         ret->priority = (int)level;
+        ret->is_duty = true;
         s = kap_str_trim(kap_strn(end + 1, s.n - (size_t)(end + 1 - s.p)));
     }
     ret->title = kap_utf8_cut(s, TITLE_BYTES);
 }
 
-/* Adds an ATTENDEE to the label, unless the attendee has declined or does not participate. The prefix "mailto:" is
- * optional, because PagerDuty omits it. */
-static void add_attendee(const struct kap_ical_property *p, struct kap_arena *arena, struct kap_calendar_label *ret)
+/* Returns the address of an ATTENDEE or ORGANIZER. The prefix "mailto:" is optional, because PagerDuty omits it. */
+static struct kap_str read_address(struct kap_str value, struct kap_arena *arena)
 {
-    const size_t n = strlen("mailto:"), scheme = kap_str_is_nocase(kap_utf8_cut(p->value, n), "mailto:") ? n : 0;
+    const size_t n = strlen("mailto:"), scheme = kap_str_is_nocase(kap_utf8_cut(value, n), "mailto:") ? n : 0;
+    return value.n ? kap_ical_text(kap_strn(value.p + scheme, value.n - scheme), arena) : KAP_STR("");
+}
+
+/* Adds an ATTENDEE to the label, unless it is a room, has declined or does not participate. `organizer` is an address
+ * that ends with a null character. */
+static void add_attendee(const struct kap_ical_property *p, struct kap_str organizer, struct kap_arena *arena,
+                         struct kap_calendar_label *ret)
+{
+    const struct kap_str role = kap_ical_parameter(p, "ROLE"), type = kap_ical_parameter(p, "CUTYPE");
     if (kap_str_is_nocase(kap_ical_parameter(p, "PARTSTAT"), "DECLINED") ||
-        kap_str_is_nocase(kap_ical_parameter(p, "ROLE"), "NON-PARTICIPANT"))
+        kap_str_is_nocase(role, "NON-PARTICIPANT") || kap_str_is_nocase(type, "ROOM") ||
+        kap_str_is_nocase(type, "RESOURCE"))
         return;
+    const struct kap_str address = read_address(p->value, arena);
     ret->attendees = KAP_ARENA_GROW(arena, ret->attendees, ret->nattendees);
     ret->attendees[ret->nattendees++] = (struct kap_attendee){
-        kap_ical_text(kap_strn(p->value.p + scheme, p->value.n - scheme), arena),
+        address,
         kap_ical_text(kap_ical_parameter(p, "CN"), arena),
+        .is_optional = kap_str_is_nocase(role, "OPT-PARTICIPANT"),
+        .is_organizer = organizer.n && kap_str_is_nocase(address, organizer.p),
     };
+}
+
+/* Records in the label what the calendar program and the categories say about the kind of the event. */
+static void read_kind(const struct kap_ical_component *source, struct kap_calendar_label *ret)
+{
+    const struct kap_str type = kap_ical_value(source, "X-CONFLUENCE-SUBCALENDAR-TYPE");
+    const struct kap_str categories = kap_utf8_cut(kap_ical_value(source, "CATEGORIES"), TITLE_BYTES);
+    ret->is_out_of_office = kap_str_is_nocase(kap_ical_value(source, "X-MICROSOFT-CDO-BUSYSTATUS"), "OOF") ||
+                            kap_str_is_nocase(type, "leaves") || kap_str_is_nocase(type, "travel");
+    if (kap_classify_remark(categories) & KAP_REMARK_DUTY)
+        ret->is_duty = true;
 }
 
 size_t event_get_label(struct calendar_reader *r, struct event *e)
@@ -202,12 +231,14 @@ size_t event_get_label(struct calendar_reader *r, struct event *e)
     read_title(kap_ical_text(kap_ical_value(e->source, "SUMMARY"), c->arena), &label);
     if (kap_str_is(kap_ical_value(e->source, "PRIORITY"), "1"))
         label.priority += OVERRIDE_PRIORITY;
-    label.is_out_of_office = kap_str_is_nocase(kap_ical_value(e->source, "X-MICROSOFT-CDO-BUSYSTATUS"), "OOF");
+    read_kind(e->source, &label);
+    const struct kap_str organizer = kap_arena_str(r->arena,
+                                                   read_address(kap_ical_value(e->source, "ORGANIZER"), r->arena));
     for (const struct kap_ical_property *p = e->source->properties; (p = kap_ical_find(p, "ATTENDEE")); p = p->next) {
         if (label.nattendees == MAX_ATTENDEES)
             event_set_problem(r, e, "only its first %d attendees are read", MAX_ATTENDEES);
         else
-            add_attendee(p, c->arena, &label);
+            add_attendee(p, organizer, c->arena, &label);
     }
     c->labels = KAP_ARENA_GROW(c->arena, c->labels, c->nlabels);
     c->labels[c->nlabels] = label;

@@ -94,8 +94,8 @@ size_t event_get_label(struct calendar_reader *r, struct event *e);
 /* Records a problem of the event, unless it already has one. */
 void event_set_problem(struct calendar_reader *r, struct event *e, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Adds the event's problem, if it has one, to the calendar's list, together with the event's title and date. Does
- * nothing if that list is full. */
+/* Adds the event's problem, if it has one, to the calendar's list, together with the event's title and date. Only
+ * counts it if that list is full. */
 void event_report_problem(struct calendar_reader *r, const struct event *e);
 
 /* Adds to the calendar the entries of `n` events that have the same UID, and reorders `events` (series.c). */

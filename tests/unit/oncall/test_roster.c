@@ -19,7 +19,8 @@ static struct kap_directory *team(void)
     return d;
 }
 
-/* The people of an entry with these lines, and after a '?' the name that is reported. '-': an absence is reported. */
+/* The people of an entry with these lines, and after a '?' the name that is reported. '-': an absence is reported.
+ * '~': the people are only a guess. */
 static void check(const struct kap_directory *d, const char *lines, const char *wanted)
 {
     KAP_AUTO_BUF struct kap_buf got = { 0 };
@@ -33,8 +34,8 @@ static void check(const struct kap_directory *d, const char *lines, const char *
     for (size_t i = 0; i < r->n; i++)
         kap_buf_addf(&got, "%s%.*s", i ? " " : "", KAP_STR_ARG(r->v[i].person));
     kap_directory_find(d, &c->labels[0], &named);
-    assert_int_equal(r->nproblems, named.has_unknown || named.is_absence);
-    kap_buf_adds(&got, named.is_absence ? "-" : "");
+    assert_int_equal(r->nproblems, named.has_unknown || named.is_absence || named.is_guess);
+    kap_buf_adds(&got, named.is_absence ? "-" : named.is_guess ? "~" : "");
     if (named.has_unknown)
         kap_buf_addf(&got, "?%.*s", KAP_STR_ARG(named.unknown));
     STR_EQ(kap_buf_str(&got), wanted);
@@ -70,6 +71,11 @@ TEST(titles_and_attendees)
         { "SUMMARY:Holiday", "-" },
         { "SUMMARY:Lunch with ann", "?Lunch with ann" },
         { "UID:1", "?" },
+        { "SUMMARY:On call \u2014 ann", "ann" },
+        { "SUMMARY:Database\u2013ann", "ann" },
+        { "SUMMARY:Primary ann", "ann" },
+        { "SUMMARY:On call: @ann", "ann" },
+        { "SUMMARY:Jo\u0308rg", "jörg" },
     };
     struct kap_directory *d = team();
     for (size_t i = 0; i < KAP_COUNT(cases); i++)
@@ -78,6 +84,38 @@ TEST(titles_and_attendees)
     d = kap_directory_new();
     check(d, "SUMMARY:kim\\, lee", "kim lee");
     check(d, "SUMMARY:Release freeze", "?Release freeze");
+    kap_directory_free(d);
+}
+
+#define ANN "\nATTENDEE;CN=Ann Miller:mailto:am@example.org"
+#define BEN "\nATTENDEE:mailto:ben@example.org"
+#define BY_BEN "\nORGANIZER:mailto:Ben@example.org"
+
+TEST(guests_are_on_call_only_if_the_entry_is_clearly_their_duty)
+{
+    static const char *const cases[][2] = {
+        { "SUMMARY:Release freeze" ANN BEN, "ann ben~" },
+        { "SUMMARY:Lunch with ann" BY_BEN ANN BEN, "ann ben~" },
+        { "SUMMARY:On call" ANN BEN, "ann ben" },
+        { "SUMMARY:Database\nCATEGORIES:On-call" ANN BEN, "ann ben" },
+        { "SUMMARY:[L1] Database" ANN BEN, "ann ben" },
+        { "SUMMARY:Database" ANN, "ann" },
+        { "SUMMARY:Database" ANN "\nATTENDEE;CUTYPE=ROOM:mailto:attic@example.org", "ann" },
+        { "SUMMARY:Database on call" BY_BEN BEN, "ben" },
+        { "SUMMARY:On call" BY_BEN ANN BEN, "ann" },
+        { "SUMMARY:On call" ANN "\nATTENDEE;ROLE=OPT-PARTICIPANT:mailto:ben@example.org", "ann" },
+        { "SUMMARY:On call" ANN "\nATTENDEE:mailto:kim@example.org", "ann?kim@example.org" },
+        { "SUMMARY:On call: anne" BY_BEN BEN "\nATTENDEE:mailto:anne@example.org", "ben~?anne" },
+        { "SUMMARY:On call: anne" BY_BEN BEN, "ben~?anne" },
+        { "SUMMARY:On call: anne" BEN, "ben?anne" },
+        { "SUMMARY:On call: Benny\nATTENDEE;CN=Benny:mailto:ben@example.org", "ben" },
+        { "SUMMARY:Ann Miller: Skiing\nX-CONFLUENCE-SUBCALENDAR-TYPE:leaves" ANN, "-" },
+        { "SUMMARY:Ann Miller: Lisbon\nX-CONFLUENCE-SUBCALENDAR-TYPE:travel", "-" },
+        { "SUMMARY:Ann Miller: Database\nX-CONFLUENCE-SUBCALENDAR-TYPE:custom", "ann" },
+    };
+    struct kap_directory *d = team();
+    for (size_t i = 0; i < KAP_COUNT(cases); i++)
+        check(d, cases[i][0], cases[i][1]);
     kap_directory_free(d);
 }
 

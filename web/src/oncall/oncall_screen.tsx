@@ -89,11 +89,12 @@ function describeStep({ notify, names: scheduleNames, people }: Schedule['steps'
   return role ? `${role}: ${formatList(people) || 'nobody'}` : formatPeople(people)
 }
 
-/* Lists only the first gap in the coverage. A schedule for office hours has many, and the calendar shows them all. */
+/* Begins with the first gap in the coverage, and omits the others. A schedule for office hours has many, and the calendar shows them. */
 function listProblems(schedule: Schedule): string[] {
   const { problems, gaps = 0 } = schedule
   const gapsBegin = problems.length - gaps
-  return problems.slice(0, gapsBegin + 1).map((text, i) => (i === gapsBegin && gaps > 1 ? `${text}, and at later times` : text))
+  const firstGap = gaps ? [`${problems[gapsBegin]}${gaps > 1 ? ', and at later times' : ''}`] : []
+  return [...firstGap, ...problems.slice(0, gapsBegin)]
 }
 
 function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people: string[]; onEdit: () => void }) {
