@@ -28,6 +28,7 @@ static const struct source {
     { "<tokens>", "/tokens", "tokens", "name" },
     { "<people>", "/oncall", "people", "id" },
     { "<schedules>", "/oncall", "schedules", "id" },
+    { "<absences>", "/oncall", "absences", "id" },
     { "<paged>", "/alerts/topics", "topics", "id" },
     { "<paged>", "/oncall", "schedules", "id" },
     { "<on-call>", "/oncall", "people", "id" },

@@ -117,6 +117,14 @@ void kap_directory_add(struct kap_directory *d, struct kap_str name, struct kap_
         put_name(d, kap_buf_str(&exact), person, rank);
 }
 
+bool kap_directory_is_former_name(const struct kap_directory *d, struct kap_str name)
+{
+    KAP_AUTO_BUF struct kap_buf folded = { 0 };
+    fold_name(name, &folded);
+    const struct name *known = kap_map_get(d->names, kap_buf_str(&folded));
+    return known && known->rank == KAP_NAME_OF_PREDECESSOR;
+}
+
 /* Returns the ID of the person whom `text` names, or an empty string if there is none. In an empty directory every
  * valid ID names itself. */
 static struct kap_str find_person(const struct kap_directory *d, struct kap_str text)

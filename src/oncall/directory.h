@@ -10,15 +10,18 @@
 
 struct kap_directory;
 
-/* Where a name comes from, in order of precedence: the person's ID, the person's list "names", or the mail address of a
- * contact. A name that several people have stands for the one with the best rank. If two share that rank, it stands for
- * nobody. */
-enum kap_name_rank { KAP_NAME_ID, KAP_NAME_GIVEN, KAP_NAME_OF_CONTACT };
+/* Where a name comes from, in order of precedence: the person's ID, the person's list "names", the mail address of a
+ * contact, or a removed person whose successor this is. A name that several people have stands for the one with the
+ * best rank. If two share that rank, it stands for nobody. */
+enum kap_name_rank { KAP_NAME_ID, KAP_NAME_GIVEN, KAP_NAME_OF_CONTACT, KAP_NAME_OF_PREDECESSOR };
 
 struct kap_directory *kap_directory_new(void);
 void kap_directory_free(struct kap_directory *d); /* Accepts NULL. */
 /* Adds `name` as a name of the person whose ID is `person`. */
 void kap_directory_add(struct kap_directory *d, struct kap_str name, struct kap_str person, enum kap_name_rank rank);
+
+/* Returns whether the name was added, and only with the rank KAP_NAME_OF_PREDECESSOR. */
+bool kap_directory_is_former_name(const struct kap_directory *d, struct kap_str name);
 
 /* The result of kap_directory_find(). Its strings are borrowed from the directory and from the `label` that was
  * passed. */

@@ -8,7 +8,7 @@
 static bool copy_definition(void *definitions, struct kap_str key, struct kap_str json)
 {
     struct kap_error err;
-    if (!kap_str_has_prefix(key, KAP_STR("override/")))
+    if (!kap_str_has_prefix(key, KAP_STR("override/")) && !kap_str_has_prefix(key, KAP_STR("absence/")))
         (void)kap_definitions_put(definitions, KAP_DEFINITION_ON_CALL, key, json, &err);
     return true;
 }

@@ -1,5 +1,6 @@
 /* A *draft* is a private copy of the people and schedules. It can be changed to find out whom alerts would reach
- * afterwards. It stores nothing and fetches no calendar. It has no overrides, because they last only for a while.
+ * afterwards. It stores nothing and fetches no calendar. It has no overrides or absences, because they last only for a
+ * while.
  *
  * Threads: one thread uses a draft, and that must not be the control loop. */
 #ifndef KAP_ONCALL_DRAFT_H

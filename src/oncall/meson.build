@@ -13,6 +13,7 @@ sources += files(
     'shift_changes.c',
     'show.c',
     'steps.c',
+    'successions.c',
     'calendars/absence.c',
     'calendars/calendar.c',
     'calendars/calendar_copies.c',

@@ -5,7 +5,7 @@
  * people, and a plan's "roster" lists who is on call when according to its calendar. impl.h has the structures. It also
  * declares the oncall_ functions here, which find a person, and build and cache the directory and the rosters.
  *
- * A change is first stored in the registry of definitions, under the key "person/ID", "schedule/ID" or "override/ID".
+ * A change is first stored in the registry of definitions, under a key such as "person/ID" or "schedule/ID".
  * On every member the registry then calls the functions of `definition_type`, which update the maps in memory. "The
  * lock" is kap_oncall.lock. */
 #include "oncall/impl.h"
@@ -17,7 +17,7 @@
 #include "oncall/migrate.h"
 #include "oncall/read.h"
 
-static const char *const kind_names[KAP_ONCALL_KINDS] = { "person", "schedule", "override" };
+static const char *const kind_names[KAP_ONCALL_KINDS] = { "person", "schedule", "override", "absence", "succession" };
 
 /* --- Parsing people --- */
 
@@ -223,6 +223,12 @@ const struct kap_directory *oncall_get_directory(struct kap_oncall *o)
         for (size_t k = 0; k < p->addresses.n; k++)
             kap_directory_add(o->directory, p->addresses.v[k], p->id, KAP_NAME_OF_CONTACT);
     }
+    for (size_t i = 0; kap_map_next(o->successions, &i, NULL, &v);) {
+        const struct succession *s = v;
+        const struct person *p = oncall_find_person_or_successor(o, s->id);
+        for (size_t k = 0; p && k <= s->names.n; k++)
+            kap_directory_add(o->directory, k < s->names.n ? s->names.v[k] : s->id, p->id, KAP_NAME_OF_PREDECESSOR);
+    }
     return o->directory;
 }
 
@@ -277,8 +283,13 @@ static void remove_from_memory(struct kap_oncall *o, enum kap_oncall_kind kind, 
     } else if (kind == KAP_ONCALL_SCHEDULE) {
         free_plan(kap_map_del(o->schedules, id));
         oncall_calendars_wake(o);
+    } else if (kind == KAP_ONCALL_SUCCESSION) {
+        struct succession *s = kap_map_del(o->successions, id);
+        if (s)
+            kap_arena_free(s->arena);
+        invalidate_directory(o);
     } else {
-        struct override *v = kap_map_del(o->overrides, id);
+        struct override *v = kap_map_del(kind == KAP_ONCALL_ABSENCE ? o->absences : o->overrides, id);
         if (v)
             kap_arena_free(v->arena);
     }
@@ -308,11 +319,12 @@ static void put_schedule(struct kap_oncall *o, struct kap_schedule *s, json_t *p
     oncall_calendars_wake(o);
 }
 
-/* A definition that is parsed but not yet applied. Exactly one of the first three fields is set. */
+/* A definition that is parsed but not yet applied. Exactly one of the first four fields is set. */
 struct parsed {
     struct person *person;
     struct kap_schedule *schedule;
     struct override *override;
+    struct succession *succession;
     /* For a stored definition, an array of messages about values that are no longer valid (migrate.h). */
     json_t *problems;
 };
@@ -324,12 +336,15 @@ static enum kap_status parse_definition(const struct kap_oncall *o, enum kap_onc
     switch (kind) {
     case KAP_ONCALL_PERSON: return read_person(o, json, &ret->person, err);
     case KAP_ONCALL_SCHEDULE: return kap_schedule_read(json, &ret->schedule, err);
-    default: return oncall_override_read(json, &ret->override, err);
+    case KAP_ONCALL_SUCCESSION: return oncall_succession_read(json, &ret->succession, err);
+    default: return oncall_override_read(kind, json, &ret->override, err);
     }
 }
 
 static struct kap_str get_parsed_id(const struct parsed *p)
 {
+    if (p->succession)
+        return p->succession->id;
     return p->person ? p->person->id : p->schedule ? p->schedule->id : p->override->id;
 }
 
@@ -339,6 +354,8 @@ static void parsed_done(const struct parsed *p)
     kap_schedule_free(p->schedule);
     if (p->override)
         kap_arena_free(p->override->arena);
+    if (p->succession)
+        kap_arena_free(p->succession->arena);
 }
 
 /* The registry's callback that puts a parsed definition into effect. Takes ownership of `parsed`. */
@@ -353,9 +370,13 @@ static enum kap_status apply_parsed(void *ctx, struct kap_str key, void *parsed,
         kap_map_put(o->people, p->person->id, p->person);
     } else if (p->schedule) {
         put_schedule(o, p->schedule, p->problems);
+    } else if (p->succession) {
+        remove_from_memory(o, KAP_ONCALL_SUCCESSION, p->succession->id);
+        kap_map_put(o->successions, p->succession->id, p->succession);
     } else {
-        remove_from_memory(o, KAP_ONCALL_OVERRIDE, p->override->id);
-        kap_map_put(o->overrides, p->override->id, p->override);
+        const bool is_absence = p->override->schedule.n == 0;
+        remove_from_memory(o, is_absence ? KAP_ONCALL_ABSENCE : KAP_ONCALL_OVERRIDE, p->override->id);
+        kap_map_put(is_absence ? o->absences : o->overrides, p->override->id, p->override);
     }
     o->revision++;
     kap_unlock(&o->lock);
@@ -452,30 +473,33 @@ static const struct kap_definition_type definition_type = {
     .folders = oncall_folders,
 };
 
-static enum kap_status store_definition(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
-                                        const json_t *json, struct kap_error *err)
+enum kap_status oncall_store_definition(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
+                                        json_t *json, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
+    if (kind == KAP_ONCALL_SCHEDULE)
+        kap_schedule_encode_stored(json);
     KAP_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT);
     make_key(kind, id, &key);
     return kap_definitions_put(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), kap_str(text), err);
 }
 
-/* Deletes the overrides that ended more than 30 days ago. It is called whenever an override is created. */
-static void drop_old_overrides(struct kap_oncall *o)
+/* Deletes the overrides or absences that ended more than 30 days ago. It is called whenever one is created. */
+static void drop_old_overrides(struct kap_oncall *o, enum kap_oncall_kind kind)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const int64_t before_ns = kap_clock_wall(o->opts.clock) - 30 * 24 * KAP_HOUR;
+    const struct kap_map *all = kind == KAP_ONCALL_ABSENCE ? o->absences : o->overrides;
     size_t n = 0;
     void *p;
     kap_lock(&o->lock);
-    struct kap_str *old = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(o->overrides) + 1);
-    for (size_t i = 0; kap_map_next(o->overrides, &i, NULL, &p);)
+    struct kap_str *old = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(all) + 1);
+    for (size_t i = 0; kap_map_next(all, &i, NULL, &p);)
         if (((const struct override *)p)->duty.to_ns < before_ns)
             old[n++] = kap_arena_str(arena, ((const struct override *)p)->id);
     kap_unlock(&o->lock);
     for (size_t i = 0; i < n; i++)
-        (void)kap_oncall_drop(o, KAP_ONCALL_OVERRIDE, old[i], NULL);
+        (void)kap_oncall_drop(o, kind, old[i], NULL);
 }
 
 /* Checks that the definition uses only programs and files of the server that `access` allows. It inspects the parsed
@@ -496,17 +520,17 @@ static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kin
     struct parsed p;
     enum kap_status st = KAP_OK;
     kap_on_call_normalize_keys(json);
-    if (kind == KAP_ONCALL_OVERRIDE)
-        KAP_TRY(oncall_override_complete(o, json, err));
+    if (kind == KAP_ONCALL_OVERRIDE || kind == KAP_ONCALL_ABSENCE)
+        KAP_TRY(oncall_override_complete(o, kind, json, err));
     KAP_TRY(parse_definition(o, kind, json, &p, err));
     if (p.schedule && kap_calendar_source_check(p.schedule->calendar, err) != KAP_OK)
         st = kap_wrap(err, "schedule: \"calendar\"");
     if (st == KAP_OK)
         st = check_host_access(&p, access, err);
-    if (p.schedule)
-        kap_schedule_encode_stored(json);
     if (st == KAP_OK)
-        st = store_definition(o, kind, get_parsed_id(&p), json, err);
+        st = oncall_store_definition(o, kind, get_parsed_id(&p), json, err);
+    if (st == KAP_OK && p.person) /* Somebody who returns gets the own pages again. */
+        (void)kap_oncall_drop(o, KAP_ONCALL_SUCCESSION, p.person->id, NULL);
     if (st == KAP_OK && ret_id)
         kap_buf_add(ret_id, get_parsed_id(&p));
     parsed_done(&p);
@@ -519,8 +543,8 @@ enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, 
     json_t *json = json_deep_copy(given);
     const enum kap_status st = check_and_store(o, kind, json, access, ret_id, err);
     json_decref(json);
-    if (st == KAP_OK && kind == KAP_ONCALL_OVERRIDE)
-        drop_old_overrides(o);
+    if (st == KAP_OK && (kind == KAP_ONCALL_OVERRIDE || kind == KAP_ONCALL_ABSENCE))
+        drop_old_overrides(o, kind);
     return st;
 }
 
@@ -541,9 +565,8 @@ static bool is_among(const struct kap_oncall *o, struct kap_people people, const
     return false;
 }
 
-/* Returns whether the plan's rotations, steps or calendar name the person. Past calendar entries do not count, because
- * users rarely delete them. */
-static bool names_person(const struct plan *p, const struct person *person, int64_t now_ns)
+/* Past calendar entries do not count, because users rarely delete them. */
+bool oncall_names_person(const struct plan *p, const struct person *person, int64_t now_ns)
 {
     const struct kap_duties calendar = oncall_get_calendar_duties(p);
     bool names = false;
@@ -565,7 +588,7 @@ char *kap_oncall_list_references(struct kap_oncall *o, struct kap_str id, bool w
     kap_lock(&o->lock);
     const struct person *person = kap_map_get(o->people, id);
     for (size_t i = 0; person && with_schedules && kap_map_next(o->schedules, &i, &name, &p);)
-        if (names_person(p, person, now_ns))
+        if (oncall_names_person(p, person, now_ns))
             kap_buf_addf(&references, "%sschedule %.*s", references.n ? ", " : "", KAP_STR_ARG(name));
     for (size_t i = 0; person && kap_map_next(o->overrides, &i, &name, &p);) {
         const struct override *v = p;
@@ -587,7 +610,8 @@ enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id
 
 json_t *kap_oncall_list_ids(struct kap_oncall *o, enum kap_oncall_kind kind)
 {
-    const struct kap_map *const maps[KAP_ONCALL_KINDS] = { o->people, o->schedules, o->overrides };
+    const struct kap_map *const maps[KAP_ONCALL_KINDS] = { o->people, o->schedules, o->overrides, o->absences,
+                                                           o->successions };
     json_t *ids = json_object();
     struct kap_str id;
     kap_lock(&o->lock);
@@ -597,14 +621,35 @@ json_t *kap_oncall_list_ids(struct kap_oncall *o, enum kap_oncall_kind kind)
     return ids;
 }
 
+/* Stores the absence of an override that is about to be deleted, unless it has none or has ended. */
+static enum kap_status keep_absence(struct kap_oncall *o, struct kap_str id, const json_t *override,
+                                    struct kap_error *err)
+{
+    json_auto_t *absence = json_deep_copy(override);
+    kap_lock(&o->lock);
+    const struct override *v = kap_map_get(o->overrides, id);
+    const bool is_needed = v && v->away.n && v->duty.to_ns > kap_clock_wall(o->opts.clock);
+    kap_unlock(&o->lock);
+    if (!is_needed)
+        return KAP_OK;
+    json_object_set(absence, "person", json_object_get(override, "away"));
+    json_object_del(absence, "away");
+    json_object_del(absence, "schedule");
+    return oncall_store_definition(o, KAP_ONCALL_ABSENCE, id, absence, err);
+}
+
 enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
                                 struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    json_t *old = kap_oncall_get(o, kind, id);
-    json_decref(old);
+    json_auto_t *old = kap_oncall_get(o, kind, id);
+    json_auto_t *cover = !old && kind == KAP_ONCALL_ABSENCE ? kap_oncall_get(o, KAP_ONCALL_OVERRIDE, id) : NULL;
+    if (json_object_del(cover, "away") == 0)
+        return oncall_store_definition(o, KAP_ONCALL_OVERRIDE, id, cover, err);
     if (!old)
         return kap_fail(err, KAP_ENOTFOUND, "there is no %s \"%.*s\"", kind_names[kind], KAP_STR_ARG(id));
+    if (kind == KAP_ONCALL_OVERRIDE)
+        KAP_TRY(keep_absence(o, id, old, err));
     make_key(kind, id, &key);
     return kap_definitions_drop(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err);
 }
@@ -618,6 +663,8 @@ enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap
     o->people = kap_map_new();
     o->schedules = kap_map_new();
     o->overrides = kap_map_new();
+    o->absences = kap_map_new();
+    o->successions = kap_map_new();
     kap_mutex_init(&o->lock, "oncall");
     enum kap_status st = kap_definitions_register(opts->definitions, KAP_DEFINITION_ON_CALL, &definition_type, o, err);
     if (st == KAP_OK && opts->data_dir) /* A draft (draft.h) has no directory, and reads no calendars. */
@@ -653,7 +700,13 @@ void kap_oncall_free(struct kap_oncall *o)
         free_plan(p);
     for (size_t i = 0; kap_map_next(o->overrides, &i, NULL, &p);)
         kap_arena_free(((struct override *)p)->arena);
+    for (size_t i = 0; kap_map_next(o->absences, &i, NULL, &p);)
+        kap_arena_free(((struct override *)p)->arena);
+    for (size_t i = 0; kap_map_next(o->successions, &i, NULL, &p);)
+        kap_arena_free(((struct succession *)p)->arena);
     kap_directory_free(o->directory);
+    kap_map_free(o->absences);
+    kap_map_free(o->successions);
     kap_map_free(o->people);
     kap_map_free(o->schedules);
     kap_map_free(o->overrides);

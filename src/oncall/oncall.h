@@ -1,9 +1,10 @@
 /* Stores people, on-call schedules and overrides, and determines who is notified of an alert. A person has contacts,
  * such as a mail address. A schedule says who is on call, by rotations or an external calendar, and in which steps an
- * alert escalates (schedule.h). An override puts a person on call for a limited time. The API calls the functions
- * below, and the alert table looks up people through callbacks that kap_oncall_new() registers with the topics.
+ * alert escalates (schedule.h). An override puts a person on call for a limited time. An absence says that a person is
+ * away, and a succession who takes the place of a removed one (successions.h). The API calls the functions below, and
+ * the alert table looks up people through callbacks that kap_oncall_new() registers with the topics.
  *
- * All three kinds are definitions, like tasks, so every member of the cluster has them. Calendars are read again every
+ * All these kinds are definitions, like tasks, so every member of the cluster has them. Calendars are read again every
  * 10 minutes. If that fails, the last stored copy is used, even after a restart. A "problem" is a message for the user,
  * for example about an unknown person or a time when nobody is on call.
  *
@@ -33,9 +34,16 @@ enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap
 void kap_oncall_stop(struct kap_oncall *o);
 void kap_oncall_free(struct kap_oncall *o); /* Frees the module. Call it when no more alerts are sent. Accepts NULL. */
 
-enum kap_oncall_kind { KAP_ONCALL_PERSON, KAP_ONCALL_SCHEDULE, KAP_ONCALL_OVERRIDE, KAP_ONCALL_KINDS };
-/* Creates a definition, or replaces the one with the same ID. An override without an ID gets one, and storing an
- * override also deletes those that ended more than 30 days ago. The ID is appended to `ret_id`, which may be NULL.
+enum kap_oncall_kind {
+    KAP_ONCALL_PERSON,
+    KAP_ONCALL_SCHEDULE,
+    KAP_ONCALL_OVERRIDE,
+    KAP_ONCALL_ABSENCE,
+    KAP_ONCALL_SUCCESSION,
+    KAP_ONCALL_KINDS
+};
+/* Creates a definition, or replaces the one with the same ID. An override or absence without an ID gets one, and
+ * storing it also deletes those that ended more than 30 days ago. The ID is appended to `ret_id`, which may be NULL.
  * Returns KAP_EDENIED if the definition uses programs or files of the server that `access` does not allow. */
 enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
                                struct kap_host_access access, struct kap_buf *ret_id, struct kap_error *err);
@@ -52,7 +60,8 @@ char *kap_oncall_list_dependents(struct kap_oncall *o, struct kap_str schedule);
 enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id, struct kap_error *err);
 /* Returns a JSON object whose keys are the IDs of this kind. The caller owns it. */
 json_t *kap_oncall_list_ids(struct kap_oncall *o, enum kap_oncall_kind kind);
-/* Deletes a definition. Returns KAP_ENOTFOUND if it does not exist. */
+/* Deletes a definition. Returns KAP_ENOTFOUND if it does not exist. An override with "away" is also an absence with the
+ * same ID, and deleting one of the two keeps the other. */
 enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
                                 struct kap_error *err);
 /* Returns the stored definition, which the caller owns, or NULL if it does not exist. */

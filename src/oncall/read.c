@@ -23,7 +23,7 @@ static void normalize_object_keys(json_t *object)
     static const char *const keys[] = { "id",   "person",   "contacts",   "kind",   "options", "schedule",
                                         "zone", "calendar", "rotations",  "people", "change",  "every",
                                         "from", "hours",    "steps",      "notify", "after",   "to",
-                                        "by",   "names",    "user-agent", "repeat", "away" };
+                                        "by",   "names",    "user-agent", "repeat", "away",    "announce" };
     if (json_is_object(object))
         kap_json_name_members(object, keys, KAP_COUNT(keys));
 }

@@ -65,26 +65,45 @@ static int64_t find_rotation_person(const struct kap_schedule *s, const struct k
     return changes < 0 ? -1 : changes / r->every % (int64_t)r->people.n;
 }
 
-/* Stores in `ret` the people of the duties that cover `time_ns` and have the highest priority, and returns their
- * number. With `last_only`, only the last such duty in the list counts. */
-static size_t find_people_on_duty(struct kap_duties d, int64_t time_ns, bool last_only, struct kap_str *ret)
+static bool covers_time(const struct kap_duty *duty, int64_t time_ns)
 {
-    int highest = 0;
+    return duty->from_ns <= time_ns && time_ns < duty->to_ns;
+}
+
+/* Stores in `ret` the people of the duties that cover `time_ns`, and returns their number. */
+static size_t find_people_on_duty(struct kap_duties d, int64_t time_ns, struct kap_str *ret)
+{
     size_t n = 0;
-    for (size_t i = 0; i < d.n; i++) {
-        const struct kap_duty *one = &d.v[i];
-        if (time_ns < one->from_ns || time_ns >= one->to_ns || (n > 0 && one->priority < highest))
-            continue;
-        if (last_only || one->priority > highest)
-            n = 0;
-        highest = one->priority;
-        bool is_known = false;
-        for (size_t k = 0; k < n; k++)
-            is_known |= kap_str_eq(ret[k], one->person);
-        if (!is_known && n < KAP_ON_CALL_PEOPLE)
-            ret[n++] = one->person;
-    }
+    for (size_t i = 0; i < d.n && n < KAP_ON_CALL_PEOPLE; i++)
+        if (covers_time(&d.v[i], time_ns))
+            ret[n++] = d.v[i].person;
     return n;
+}
+
+/* Returns the override that counts at `time_ns`, or NULL. */
+static const struct kap_duty *find_override(struct kap_duties overrides, int64_t time_ns)
+{
+    for (size_t i = overrides.n; i-- > 0;)
+        if (!overrides.v[i].is_away && covers_time(&overrides.v[i], time_ns))
+            return &overrides.v[i];
+    return NULL;
+}
+
+static bool is_absence_of(const struct kap_duty *absence, struct kap_str person)
+{
+    return absence->has_namesake ? kap_str_eq(person, absence->person) : kap_str_is_nocase(person, absence->person.p);
+}
+
+bool kap_schedule_is_away(struct kap_duties overrides, struct kap_str person, int64_t time_ns)
+{
+    for (size_t i = overrides.n; i-- > 0;) {
+        const struct kap_duty *absence = &overrides.v[i];
+        if (!absence->is_away || !covers_time(absence, time_ns) || !is_absence_of(absence, person))
+            continue;
+        const struct kap_duty *override = find_override(overrides, time_ns);
+        return !(override && override > absence && is_absence_of(absence, override->person));
+    }
+    return false;
 }
 
 /* Returns the duties of the calendar's first shift that has not ended at `time_ns`. That shift may not have begun
@@ -104,19 +123,45 @@ static struct kap_duties find_calendar_shift(struct kap_duties calendar, int64_t
     return high > low ? (struct kap_duties){ calendar.v + low, high - low } : (struct kap_duties){ 0 };
 }
 
-size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
-                       int64_t time_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
+/* Stores in `ret` the people whose turn it is at `time_ns`, even if they are away, and returns their number. */
+static size_t find_planned_people(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
+                                  int64_t time_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
     const struct kap_duties entries = find_calendar_shift(calendar, time_ns);
-    size_t n = find_people_on_duty(overrides, time_ns, true, ret);
-    if (n == 0 && entries.n && entries.v[0].priority != KAP_DUTY_GUESSED)
-        n = find_people_on_duty(entries, time_ns, false, ret);
+    const struct kap_duty *override = find_override(overrides, time_ns);
+    size_t n = 0;
+    if (override)
+        ret[n++] = override->person;
+    else if (entries.n && entries.v[0].priority != KAP_DUTY_GUESSED)
+        n = find_people_on_duty(entries, time_ns, ret);
     for (size_t i = s->nrotations; n == 0 && i-- > 0;) {
         const int64_t person = find_rotation_person(s, &s->rotations[i], time_ns);
         if (person >= 0)
             ret[n++] = s->rotations[i].people.v[person];
     }
-    return n ? n : find_people_on_duty(entries, time_ns, false, ret);
+    return n ? n : find_people_on_duty(entries, time_ns, ret);
+}
+
+void kap_schedule_fill_shift(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
+                             int64_t time_ns, struct kap_shift *ret)
+{
+    struct kap_str planned[KAP_ON_CALL_PEOPLE];
+    const size_t n = find_planned_people(s, calendar, overrides, time_ns, planned);
+    ret->n = ret->naway = 0;
+    for (size_t i = 0; i < n; i++)
+        if (kap_schedule_is_away(overrides, planned[i], time_ns))
+            ret->away[ret->naway++] = planned[i];
+        else
+            ret->people[ret->n++] = planned[i];
+}
+
+size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
+                       int64_t time_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
+{
+    struct kap_shift shift;
+    kap_schedule_fill_shift(s, calendar, overrides, time_ns, &shift);
+    memcpy(ret, shift.people, shift.n * sizeof *ret);
+    return shift.n;
 }
 
 /* Lowers `*next_ns` to `at_ns` if that is earlier, but still later than `after_ns`. */
@@ -166,7 +211,9 @@ int64_t kap_schedule_next_change(const struct kap_schedule *s, struct kap_duties
 
 static bool has_same_people(const struct kap_shift *a, const struct kap_shift *b)
 {
-    bool same = a->n == b->n;
+    bool same = a->n == b->n && a->naway == b->naway;
+    for (size_t i = 0; same && i < a->naway; i++)
+        same = kap_str_eq(a->away[i], b->away[i]);
     for (size_t i = 0; same && i < a->n; i++)
         same = kap_str_eq(a->people[i], b->people[i]);
     return same;
@@ -177,12 +224,13 @@ void kap_schedule_each_shift(const struct kap_schedule *s, struct kap_duties cal
                              void *ctx)
 {
     struct kap_shift now = { .from_ns = from_ns };
-    now.n = kap_schedule_at(s, calendar, overrides, from_ns, now.people);
+    kap_schedule_fill_shift(s, calendar, overrides, from_ns, &now);
     while (now.from_ns < to_ns) {
         struct kap_shift next = { .from_ns = now.from_ns };
         do {
             next.from_ns = kap_schedule_next_change(s, calendar, overrides, next.from_ns);
-            next.n = next.from_ns < to_ns ? kap_schedule_at(s, calendar, overrides, next.from_ns, next.people) : 0;
+            if (next.from_ns < to_ns)
+                kap_schedule_fill_shift(s, calendar, overrides, next.from_ns, &next);
         } while (next.from_ns < to_ns && has_same_people(&now, &next));
         now.to_ns = KAP_MIN(next.from_ns, to_ns);
         fn(ctx, &now);

@@ -235,10 +235,27 @@ static enum kap_status read_repeat(struct kap_schedule *s, const json_t *v, stru
     return KAP_OK;
 }
 
+/* Reads a value like {"people": true, "handler": "ops/chat"}. */
+static enum kap_status read_announce(struct kap_schedule *s, const json_t *v, struct kap_error *err)
+{
+    static const char *const known[] = { "people", "handler", NULL };
+    const json_t *people = json_object_get(v, "people");
+    if (!v)
+        return KAP_OK;
+    KAP_TRY(kap_on_call_check_keys(v, known, err));
+    KAP_TRY(kap_on_call_read_text(v, "handler", s->arena, &s->announcing_handler, err));
+    if (people && !json_is_boolean(people))
+        return kap_fail(err, KAP_EINVAL, "\"people\" must be true or false");
+    if (s->announcing_handler.n && !strchr(s->announcing_handler.p, '/'))
+        return kap_fail(err, KAP_EINVAL, "\"handler\" must be the topic and the ID of a handler, like \"ops/chat\"");
+    s->announces_to_people = json_is_true(people);
+    return KAP_OK;
+}
+
 static enum kap_status read_schedule_keys(struct kap_schedule *s, const json_t *json, struct kap_error *err)
 {
     static const char *const known[] = { "id",        "schedule", "zone",   "calendar", "user-agent",
-                                         "rotations", "steps",    "repeat", NULL };
+                                         "rotations", "steps",    "repeat", "announce", NULL };
     const json_t *id = json_object_get(json, "schedule");
     KAP_TRY(kap_on_call_check_keys(json, known, err));
     if (kap_on_call_read_id(id ? id : json_object_get(json, "id"), s->arena, &s->id, err) != KAP_OK)
@@ -250,6 +267,8 @@ static enum kap_status read_schedule_keys(struct kap_schedule *s, const json_t *
         return KAP_WRAP_KEY(err, "zone");
     KAP_TRY(read_rotations(s, json_object_get(json, "rotations"), err));
     KAP_TRY(read_repeat(s, json_object_get(json, "repeat"), err));
+    if (read_announce(s, json_object_get(json, "announce"), err) != KAP_OK)
+        return KAP_WRAP_KEY(err, "announce");
     return read_steps(s, json_object_get(json, "steps"), err);
 }
 
@@ -266,20 +285,31 @@ enum kap_status kap_schedule_read(const json_t *json, struct kap_schedule **ret,
     return KAP_OK;
 }
 
+/* Moves the members that release 0.7.0 would refuse from one object to another. */
+static void move_new_members(json_t *from, json_t *to)
+{
+    if (says_never(json_object_get(from, "repeat")) &&
+        json_object_set(to, "repeat", json_object_get(from, "repeat")) == 0)
+        json_object_del(from, "repeat");
+    if (json_object_set(to, "announce", json_object_get(from, "announce")) == 0)
+        json_object_del(from, "announce");
+}
+
 void kap_schedule_encode_stored(json_t *definition)
 {
-    if (!says_never(json_object_get(definition, "repeat")))
-        return;
-    json_object_set_new(definition, "about", json_pack("{s:s}", "repeat", "never"));
-    json_object_del(definition, "repeat");
+    json_auto_t *about = json_object();
+    move_new_members(definition, about);
+    if (json_object_size(about))
+        json_object_set(definition, "about", about);
 }
 
 void kap_schedule_decode_stored(json_t *definition)
 {
-    if (!says_never(json_object_get(json_object_get(definition, "about"), "repeat")))
-        return;
-    json_object_set_new(definition, "repeat", json_string("never"));
-    json_object_del(definition, "about");
+    json_t *about = json_object_get(definition, "about");
+    const size_t n = json_object_size(about);
+    move_new_members(about, definition);
+    if (json_object_size(about) < n)
+        json_object_del(definition, "about");
 }
 
 void kap_schedule_free(struct kap_schedule *s)

@@ -76,6 +76,10 @@ struct kap_schedule {
     size_t nsteps;
     /* Delay from the last step to the next round, or 0 if there is only one round. */
     int64_t repeat_ns;
+    /* The key "announce" says who is told when a shift begins: its people, and the handler "TOPIC/ID" unless that is
+     * "". */
+    bool announces_to_people;
+    struct kap_str announcing_handler;
 };
 
 /* The priority of a duty that is only guessed from the guests of a calendar's entry. It is below that of rotations. */
@@ -87,6 +91,10 @@ struct kap_duty {
     struct kap_str person;
     int64_t from_ns, to_ns;
     int priority; /* Among overlapping duties, only those with the highest priority count. */
+    /* This element of a list of overrides is an absence of the person, whose ID then ends with a null character. */
+    bool is_away;
+    /* Another person's ID differs only in letter case, so the absence applies only to this exact spelling. */
+    bool has_namesake;
 };
 struct kap_duties {
     const struct kap_duty *v;
@@ -98,17 +106,20 @@ enum kap_status kap_schedule_read(const json_t *json, struct kap_schedule **ret,
 void kap_schedule_free(struct kap_schedule *s); /* Accepts NULL. */
 /* Returns the zone that people usually mean by an abbreviation such as "EST", or NULL if there is none. */
 const char *kap_schedule_find_region_zone(struct kap_str abbreviation);
-/* These convert a definition, in place, to its stored form and back. "repeat": "never" is stored within the member
- * "about". A member of release 0.7.0 would refuse that value, and so lose the schedule with all its pages. It skips
- * "about", and does not repeat a schedule without "repeat". */
+/* These convert a definition, in place, to its stored form and back. "announce" and "repeat": "never" are stored within
+ * the member "about". A member of release 0.7.0 would refuse them, and so lose the schedule with all its pages. It
+ * skips "about", and does not repeat a schedule without "repeat". */
 void kap_schedule_encode_stored(json_t *definition);
 void kap_schedule_decode_stored(json_t *definition);
 
-/* Stores in `ret` the people who are on call at `time_ns`, and returns their number, which may be 0. Among overlapping
- * `overrides` the last in the list wins. The duties of `calendar` must be sorted by time, and any two must have the
- * same range or not overlap, as in a roster (roster.h). */
+/* Stores in `ret` the people who are on call at `time_ns` and not away, and returns their number, which may be 0. Among
+ * overlapping `overrides` the last in the list wins. The duties of `calendar` must be sorted by time, and any two must
+ * have the same range or not overlap, as in a roster (roster.h). */
 size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                        int64_t time_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE]);
+/* Returns whether an absence among `overrides` applies to the person at `time_ns`. It does not while a later override
+ * puts that person on call. */
+bool kap_schedule_is_away(struct kap_duties overrides, struct kap_str person, int64_t time_ns);
 /* Returns the first time after `time_ns` at which other people may be on call, or INT64_MAX if there is none. */
 int64_t kap_schedule_next_change(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                                  int64_t time_ns);
@@ -118,7 +129,13 @@ struct kap_shift {
     int64_t from_ns, to_ns;
     struct kap_str people[KAP_ON_CALL_PEOPLE];
     size_t n; /* Number of people, which is 0 if nobody is on call. */
+    /* The further people who would be on call if they were not away. With them and no others, the shift is *open*. */
+    struct kap_str away[KAP_ON_CALL_PEOPLE];
+    size_t naway;
 };
+/* Stores in `*ret` the people of the shift that includes `time_ns`. It leaves the times of `*ret` unchanged. */
+void kap_schedule_fill_shift(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
+                             int64_t time_ns, struct kap_shift *ret);
 /* Calls fn() with each shift between the two times, in order. The first and the last shift are cut to that range. A gap
  * is passed as a shift without people. */
 void kap_schedule_each_shift(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,

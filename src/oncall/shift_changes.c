@@ -2,13 +2,12 @@
  * the description names the people who are on call without them. */
 #include "oncall/shift_changes.h"
 
+#include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
-#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "base/time/printed_time.h"
 #include "oncall/impl.h"
 #include "oncall/read.h"
-
-#define LONGEST_NS (366 * 24 * KAP_HOUR) /* The longest override of a shift change. */
 
 /* The state while one override is described. */
 struct description {
@@ -19,6 +18,8 @@ struct description {
     /* The people whom the text has named for this override. The first is the one who takes over. */
     const struct person *named[KAP_SHIFT_CHANGE_PEOPLE];
     size_t nnamed;
+    /* One of the shifts is open without the override. */
+    bool has_open_shift;
 };
 
 /* Adds a person to the text and to the people of the change, unless the person is unknown or there already. */
@@ -44,6 +45,9 @@ static void add_shift_people(void *ctx, const struct kap_shift *shift)
 {
     for (size_t i = 0; i < shift->n; i++)
         add_person(ctx, shift->people[i]);
+    for (size_t i = 0; i < shift->naway; i++)
+        add_person(ctx, shift->away[i]);
+    ((struct description *)ctx)->has_open_shift |= shift->n == 0 && shift->naway > 0;
 }
 
 /* Appends who takes over from whom, and when. Takes the lock. */
@@ -71,9 +75,9 @@ static enum kap_status check_and_describe(struct kap_oncall *o, const json_t *js
 {
     json_auto_t *complete = json_deep_copy(json);
     struct override *v;
-    KAP_TRY(oncall_override_complete(o, complete, err));
-    KAP_TRY(oncall_override_read(complete, &v, err));
-    const bool is_too_long = (uint64_t)v->duty.to_ns - (uint64_t)v->duty.from_ns > (uint64_t)LONGEST_NS;
+    KAP_TRY(oncall_override_complete(o, KAP_ONCALL_OVERRIDE, complete, err));
+    KAP_TRY(oncall_override_read(KAP_ONCALL_OVERRIDE, complete, &v, err));
+    const bool is_too_long = (uint64_t)v->duty.to_ns - (uint64_t)v->duty.from_ns > (uint64_t)ONCALL_LONGEST_NS;
     if (!is_too_long)
         describe_override(o, v, d);
     kap_arena_free(v->arena);
@@ -123,4 +127,224 @@ enum kap_status kap_oncall_change_shifts(struct kap_oncall *o, struct kap_str sc
     }
     ret->text = kap_arena_str(arena, kap_buf_str(&text));
     return store_overrides(o, all, arena, ret, err);
+}
+
+enum kap_status kap_oncall_end_override(struct kap_oncall *o, struct kap_str id, struct kap_arena *arena,
+                                        struct kap_shift_change *ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    json_auto_t *stored = kap_oncall_get(o, KAP_ONCALL_OVERRIDE, id);
+    struct description d = { o, arena, ret, &text };
+    struct override *v;
+    KAP_TRY(kap_oncall_drop(o, KAP_ONCALL_OVERRIDE, id, err));
+    *ret = (struct kap_shift_change){ .ids = { kap_arena_str(arena, id) }, .nids = 1, .text = KAP_STR("") };
+    if (oncall_override_read(KAP_ONCALL_OVERRIDE, stored, &v, NULL) != KAP_OK)
+        return KAP_OK;
+    /* Only the remaining time concerns anybody, and only an override that is no shift change can last longer. */
+    v->duty.from_ns = KAP_MAX(v->duty.from_ns, kap_clock_wall(o->opts.clock));
+    if (v->duty.to_ns > v->duty.from_ns) {
+        v->duty.to_ns = v->duty.from_ns + KAP_MIN(v->duty.to_ns - v->duty.from_ns, ONCALL_LONGEST_NS);
+        kap_buf_addf(&text, "On call for %.*s, no longer valid: ", KAP_STR_ARG(v->schedule));
+        describe_override(o, v, &d);
+        kap_buf_adds(&text, d.has_open_shift ? ". The absence stays, so the shift needs another cover" : "");
+        ret->text = kap_arena_str(arena, kap_buf_str(&text));
+    }
+    kap_arena_free(v->arena);
+    return KAP_OK;
+}
+
+/* --- Absences --- */
+
+/* A search for the shifts of one schedule that the absence of `person` leaves open. */
+struct open_shifts {
+    const struct kap_oncall *o;
+    struct kap_str person, schedule;
+    json_t *found;
+};
+
+static void add_if_open(void *ctx, const struct kap_shift *shift)
+{
+    const struct open_shifts *search = ctx;
+    const struct kap_schedule *s = ((const struct plan *)kap_map_get(search->o->schedules, search->schedule))->schedule;
+    bool is_own = false;
+    for (size_t i = 0; i < shift->naway; i++)
+        is_own |= oncall_find_person(search->o, shift->away[i]) == oncall_find_person(search->o, search->person);
+    if (shift->n || !is_own)
+        return;
+    json_t *one = json_pack("{s:s, s:s}", "schedule", s->id.p, "zone", s->zone.n ? s->zone.p : "UTC");
+    kap_json_set_time(one, "from", shift->from_ns);
+    kap_json_set_time(one, "to", shift->to_ns);
+    json_array_append_new(search->found, one);
+}
+
+enum kap_status kap_oncall_list_open_shifts(struct kap_oncall *o, struct kap_str absence, json_t *shifts,
+                                            struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct open_shifts search = { o, .found = shifts };
+    int64_t from_ns = kap_clock_wall(o->opts.clock), to_ns = 0;
+    const struct override *v;
+    kap_lock(&o->lock);
+    for (size_t at = 0; (v = oncall_next_absence(o, &at));)
+        if (kap_str_eq(v->id, absence)) {
+            search.person = kap_arena_str(arena, v->away);
+            from_ns = KAP_MAX(from_ns, v->duty.from_ns);
+            to_ns = v->duty.to_ns;
+        }
+    kap_unlock(&o->lock);
+    if (search.person.n == 0)
+        return kap_fail(err, KAP_ENOTFOUND, "there is no absence \"%.*s\"", KAP_STR_ARG(absence));
+    if (to_ns <= from_ns)
+        return KAP_OK;
+    to_ns = from_ns + KAP_MIN(to_ns - from_ns, ONCALL_LONGEST_NS);
+    json_auto_t *schedules = kap_oncall_list_ids(o, KAP_ONCALL_SCHEDULE);
+    for (void *it = json_object_iter(schedules); it; it = json_object_iter_next(schedules, it)) {
+        search.schedule = kap_str(json_object_iter_key(it));
+        if (oncall_each_shift(o, search.schedule, from_ns, to_ns, add_if_open, &search, err) != KAP_OK)
+            return kap_wrap(err, "schedule %s", search.schedule.p);
+    }
+    return KAP_OK;
+}
+
+/* Fails if the person of a new override is away during it. The override would win, and wake somebody on holiday. */
+static enum kap_status check_substitute(struct kap_oncall *o, const json_t *json, struct kap_error *err)
+{
+    int64_t from_ns = 0, to_ns = 0;
+    const struct kap_str name = kap_json_get_str(json, "person");
+    const struct override *v;
+    bool is_away = false;
+    (void)kap_time_parse_rfc3339(kap_json_get_str(json, "from"), &from_ns, NULL);
+    (void)kap_time_parse_rfc3339(kap_json_get_str(json, "to"), &to_ns, NULL);
+    kap_lock(&o->lock);
+    const struct person *person = oncall_find_person(o, name);
+    for (size_t at = 0; person && (v = oncall_next_absence(o, &at));)
+        is_away |= oncall_find_person(o, v->away) == person && v->duty.from_ns < to_ns && from_ns < v->duty.to_ns;
+    kap_unlock(&o->lock);
+    return is_away ? kap_fail(err, KAP_EINVAL, "%.*s is away during one of these shifts", KAP_STR_ARG(name)) : KAP_OK;
+}
+
+enum kap_status kap_oncall_cover_absence(struct kap_oncall *o, struct kap_str absence, struct kap_str person,
+                                         struct kap_str by, struct kap_arena *arena, struct kap_shift_change *ret,
+                                         struct kap_error *err)
+{
+    enum { DESCRIBED = 3 }; /* The text has to fit into an SMS. */
+    KAP_AUTO_BUF struct kap_buf text = { 0 }, omitted = { 0 };
+    json_auto_t *all = json_array();
+    *ret = (struct kap_shift_change){ 0 };
+    KAP_TRY(kap_oncall_list_open_shifts(o, absence, all, err));
+    const size_t n = json_array_size(all);
+    if (n > KAP_COVER_OVERRIDES)
+        return kap_fail(err, KAP_EINVAL,
+                        "the absence leaves %zu shifts open, and a cover has at most %d: change the rotation instead",
+                        n, KAP_COVER_OVERRIDES);
+    for (size_t i = 0; i < n; i++) {
+        json_t *one = json_array_get(all, i);
+        struct kap_buf *out = i < DESCRIBED ? &text : &omitted;
+        json_object_del(one, "zone");
+        json_object_set_new(one, "person", kap_json_tree_str(person));
+        if (by.n)
+            json_object_set_new(one, "by", kap_json_tree_str(by));
+        kap_buf_addf(out, "%s for %s: ", i ? ";" : "On call", kap_json_get_cstr(one, "schedule"));
+        KAP_TRY(check_substitute(o, one, err));
+        KAP_TRY(check_and_describe(o, one, &(struct description){ o, arena, ret, out }, err));
+    }
+    if (n > DESCRIBED)
+        kap_buf_addf(&text, "; %zu shifts in all", n);
+    ret->text = kap_arena_str(arena, n ? kap_buf_str(&text) : KAP_STR("The absence leaves no shift open"));
+    return store_overrides(o, all, arena, ret, err);
+}
+
+/* --- The beginnings of shifts --- */
+
+bool kap_oncall_takes_notices(const struct kap_handler *h)
+{
+    return !h->disabled && !h->type->internal && !h->type->escalates && !kap_handler_makes_calls(h) &&
+           h->type->deliver != KAP_DELIVER_INCIDENT;
+}
+
+struct kap_handler *kap_oncall_find_announcing_handler(struct kap_oncall *o, struct kap_str name)
+{
+    const char *slash = memchr(name.p, '/', name.n);
+    const size_t n = slash ? (size_t)(slash - name.p) : 0;
+    struct kap_handler *h = n ? kap_topics_find_handler(o->opts.topics, kap_strn(name.p, n),
+                                                        kap_strn(slash + 1, name.n - n - 1))
+                              : NULL;
+    if (h && !kap_oncall_takes_notices(h))
+        kap_handler_unref(KAP_STEAL(h));
+    return h;
+}
+
+/* The people on call at one time. Unknown names are left out. */
+struct crew {
+    const struct person *v[KAP_ON_CALL_PEOPLE];
+    size_t n;
+};
+
+static struct crew find_crew(const struct plan *p, struct kap_duties overrides, int64_t time_ns)
+{
+    struct kap_str names[KAP_ON_CALL_PEOPLE];
+    struct crew crew = { .n = 0 };
+    const size_t n = oncall_find_on_call(p, overrides, time_ns, names);
+    for (size_t i = 0; i < n; i++) {
+        crew.v[crew.n] = oncall_find_person(p->owner, names[i]);
+        crew.n += crew.v[crew.n] != NULL;
+    }
+    return crew;
+}
+
+/* Describes the change at `time_ns` in `*ret`. Returns false and leaves it unchanged if nobody begins a shift then. */
+static bool describe_start(const struct plan *p, struct kap_duties overrides, int64_t time_ns, struct kap_arena *arena,
+                           struct kap_shift_start *ret)
+{
+    const struct kap_schedule *s = p->schedule;
+    const struct crew before = find_crew(p, overrides, time_ns - 1), after = find_crew(p, overrides, time_ns);
+    struct kap_str *people = KAP_ARENA_ARRAY(arena, struct kap_str, after.n + 1), next[KAP_ON_CALL_PEOPLE];
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    size_t n = 0;
+    int64_t until_ns;
+    kap_buf_addf(&text, "On call for %.*s:", KAP_STR_ARG(s->id));
+    for (size_t i = 0; i < after.n; i++) {
+        bool is_new = true;
+        for (size_t k = 0; k < before.n; k++)
+            is_new &= before.v[k] != after.v[i];
+        if (is_new)
+            people[n++] = kap_arena_str(arena, after.v[i]->id);
+        kap_buf_addf(&text, "%s %.*s", i ? "," : "", KAP_STR_ARG(after.v[i]->id));
+    }
+    if (n == 0)
+        return false;
+    if (oncall_find_next_on_call(p, overrides, time_ns, &until_ns, next)) {
+        kap_buf_adds(&text, ". The next shift begins ");
+        kap_format_zoned_time(&text, until_ns, s->tz, kap_choose_time_layout(until_ns, time_ns));
+    }
+    *ret = (struct kap_shift_start){ kap_arena_str(arena, s->id),
+                                     time_ns,
+                                     people,
+                                     s->announces_to_people ? n : 0,
+                                     kap_arena_str(arena, s->announcing_handler),
+                                     kap_arena_str(arena, kap_buf_str(&text)) };
+    return true;
+}
+
+size_t kap_oncall_list_shift_starts(struct kap_oncall *o, int64_t from_ns, int64_t to_ns, struct kap_arena *arena,
+                                    struct kap_shift_start **ret)
+{
+    size_t n = 0;
+    void *value;
+    kap_lock(&o->lock);
+    *ret = KAP_ARENA_ARRAY(arena, struct kap_shift_start, kap_map_len(o->schedules) + 1);
+    for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &value);) {
+        const struct plan *p = value;
+        if (!p->schedule->announces_to_people && p->schedule->announcing_handler.n == 0)
+            continue;
+        const struct kap_duties calendar = oncall_get_calendar_duties(p);
+        const struct kap_duties overrides = oncall_list_overrides(o, p->schedule->id, arena);
+        bool has_begun = false;
+        for (int64_t at_ns = from_ns;
+             (at_ns = kap_schedule_next_change(p->schedule, calendar, overrides, at_ns)) <= to_ns;)
+            has_begun |= describe_start(p, overrides, at_ns, arena, &(*ret)[n]);
+        n += has_begun;
+    }
+    kap_unlock(&o->lock);
+    return n;
 }

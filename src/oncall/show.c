@@ -17,6 +17,7 @@
 #include "alerts/state/topics/routing.h"
 #include "oncall/calendars/feed.h"
 #include "oncall/read.h"
+#include "oncall/shift_changes.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
@@ -42,6 +43,8 @@ static void write_shift(void *ctx, const struct kap_shift *s)
     kap_json_member_time(j, "from", s->from_ns);
     kap_json_member_time(j, "to", s->to_ns);
     write_people(j, "people", s->people, s->n);
+    if (s->naway)
+        write_people(j, "away", s->away, s->naway);
     kap_json_object_end(j);
 }
 
@@ -90,7 +93,10 @@ static void report_if_gap(void *ctx, const struct kap_shift *shift)
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     if (shift->n)
         return;
-    kap_buf_adds(&b, "nobody is on call from ");
+    if (shift->naway)
+        kap_buf_addf(&b, "%.*s is away, and nobody covers the shift from ", KAP_STR_ARG(shift->away[0]));
+    else
+        kap_buf_adds(&b, "nobody is on call from ");
     append_local_time(&b, p->plan->schedule, shift->from_ns);
     kap_buf_adds(&b, " to ");
     append_local_time(&b, p->plan->schedule, shift->to_ns);
@@ -249,7 +255,7 @@ static void write_who_is_on_call(const struct plan *p, struct kap_duties overrid
 {
     struct kap_str people[KAP_ON_CALL_PEOPLE];
     int64_t from_ns = 0;
-    size_t n = kap_schedule_at(p->schedule, oncall_get_calendar_duties(p), overrides, now_ns, people);
+    size_t n = oncall_find_on_call(p, overrides, now_ns, people);
     write_people(j, "on-call", people, n);
     n = oncall_find_next_on_call(p, overrides, now_ns, &from_ns, people);
     write_people(j, "next", people, n);
@@ -265,6 +271,10 @@ static void write_schedule(const struct kap_oncall *o, const struct plan *p, int
     kap_json_member_str(j, "id", p->schedule->id);
     kap_json_member_str(j, "zone", p->schedule->zone.n ? p->schedule->zone : KAP_STR("UTC"));
     write_who_is_on_call(p, overrides, now_ns, j);
+    struct kap_shift shift;
+    kap_schedule_fill_shift(p->schedule, oncall_get_calendar_duties(p), overrides, now_ns, &shift);
+    if (shift.naway)
+        write_people(j, "away", shift.away, shift.naway);
     write_steps(p, now_ns, j);
     write_overrides(o, p->schedule->id, now_ns, j);
     write_problems(o, p, overrides, now_ns, j);
@@ -284,6 +294,45 @@ static void write_person(const struct person *p, struct kap_json *j)
         kap_json_str(j, kap_on_call_get_text(json_array_get(p->problems, i)));
     kap_json_array_end(j);
     kap_json_object_end(j);
+}
+
+/* Writes the key "absences" with those that have not ended, in no particular order. */
+static void write_absences(const struct kap_oncall *o, int64_t now_ns, struct kap_json *j)
+{
+    const struct override *v;
+    kap_json_member_array(j, "absences");
+    for (size_t at = 0; (v = oncall_next_absence(o, &at));) {
+        const struct person *person = oncall_find_person(o, v->away);
+        if (!person || v->duty.to_ns <= now_ns)
+            continue;
+        const struct kap_schedule *home = oncall_find_home_schedule(o, person);
+        kap_json_object(j);
+        kap_json_member_str(j, "id", v->id);
+        kap_json_member_str(j, "person", person->id);
+        kap_json_member_time(j, "from", v->duty.from_ns);
+        kap_json_member_time(j, "to", v->duty.to_ns);
+        kap_json_member_str(j, "zone", home && home->zone.n ? home->zone : KAP_STR("UTC"));
+        kap_json_member_str(j, "by", v->by);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+/* Writes the key "successions" with each removed person whose pages somebody gets. */
+static void write_successions(const struct kap_oncall *o, struct kap_json *j)
+{
+    struct kap_str id;
+    kap_json_member_array(j, "successions");
+    for (size_t i = 0; kap_map_next(o->successions, &i, &id, NULL);) {
+        const struct person *successor = oncall_find_person_or_successor(o, id);
+        if (!successor || oncall_find_person(o, id))
+            continue;
+        kap_json_object(j);
+        kap_json_member_str(j, "id", id);
+        kap_json_member_str(j, "successor", successor->id);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
 }
 
 /* The handlers of the kind "oncall", collected from all topics. */
@@ -350,6 +399,28 @@ char *kap_oncall_list_dependents(struct kap_oncall *o, struct kap_str schedule)
     return text.n ? kap_strdup(text.p) : NULL;
 }
 
+/* Writes a message for each schedule that announces its shifts through a handler that does not exist. */
+static void write_announcement_problems(struct kap_oncall *o, struct kap_arena *arena, struct kap_json *j)
+{
+    json_auto_t *names = json_object();
+    struct kap_str id;
+    void *v;
+    kap_lock(&o->lock);
+    for (size_t i = 0; kap_map_next(o->schedules, &i, &id, &v);)
+        if (((const struct plan *)v)->schedule->announcing_handler.n)
+            json_object_setn_new(names, id.p, id.n,
+                                 kap_json_tree_str(((const struct plan *)v)->schedule->announcing_handler));
+    kap_unlock(&o->lock);
+    for (void *it = json_object_iter(names); it; it = json_object_iter_next(names, it)) {
+        const struct kap_str name = kap_json_text(json_object_iter_value(it));
+        struct kap_handler *h = kap_oncall_find_announcing_handler(o, name);
+        if (!h)
+            kap_json_cstr(j, kap_arena_printf(arena, "%s: \"announce\": there is no handler \"%s\" that sends messages",
+                                              json_object_iter_key(it), name.p));
+        kap_handler_unref(h);
+    }
+}
+
 /* Writes the key "problems" with a message for each on-call handler whose schedule does not exist. The caller must not
  * hold the lock, because the lock of the topics has to be taken before it. */
 static void write_handler_problems(struct kap_oncall *o, struct kap_json *j)
@@ -369,6 +440,7 @@ static void write_handler_problems(struct kap_oncall *o, struct kap_json *j)
                                               KAP_STR_ARG(h->id), KAP_STR_ARG(all.v[i][0]), KAP_STR_ARG(*schedule)));
         kap_handler_unref(h);
     }
+    write_announcement_problems(o, arena, j);
     kap_json_array_end(j);
 }
 
@@ -395,6 +467,8 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
     for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &v);)
         write_schedule(o, v, now_ns, j);
     kap_json_array_end(j);
+    write_absences(o, now_ns, j);
+    write_successions(o, j);
     kap_unlock(&o->lock);
     write_handler_problems(o, j);
     kap_json_member_array(j, "warnings");
@@ -445,9 +519,7 @@ void kap_oncall_write_preview(struct kap_oncall *o, struct kap_schedule *propose
 
 /* --- Shifts --- */
 
-/* Calls fn() with each shift of the schedule in the range, under the lock. For a range beyond the loaded calendar it
- * parses the stored copy first. */
-static enum kap_status each_shift(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
+enum kap_status oncall_each_shift(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
                                   void (*fn)(void *ctx, const struct kap_shift *s), void *ctx, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -470,7 +542,7 @@ enum kap_status kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str sche
                                        struct kap_json *j, struct kap_error *err)
 {
     kap_json_member_array(j, "shifts");
-    const enum kap_status st = each_shift(o, schedule, from_ns, to_ns, write_shift, j, err);
+    const enum kap_status st = oncall_each_shift(o, schedule, from_ns, to_ns, write_shift, j, err);
     kap_json_array_end(j);
     return st;
 }
@@ -481,7 +553,7 @@ enum kap_status kap_oncall_write_feed(struct kap_oncall *o, struct kap_str sched
     if (!kap_id_valid(schedule))
         return kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(schedule));
     struct kap_calendar_feed feed = kap_feed_begin(out, schedule, kap_clock_wall(o->opts.clock));
-    KAP_TRY(each_shift(o, schedule, feed.from_ns, feed.to_ns, kap_feed_add, &feed, err));
+    KAP_TRY(oncall_each_shift(o, schedule, feed.from_ns, feed.to_ns, kap_feed_add, &feed, err));
     kap_feed_end(&feed);
     return KAP_OK;
 }

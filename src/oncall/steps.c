@@ -2,6 +2,9 @@
  * contacts, which are the ways to reach them. A "plan" is a schedule together with its loaded calendar, and an
  * "override" puts a person on call for a limited time.
  *
+ * No step has a person who is away while the schedule has another one. In an *open* shift, whose people are all away,
+ * those of the next shift stand in.
+ *
  * The alert table requests this through the callbacks of struct kap_schedules (alerts/notify/escalation_steps.h), which
  * oncall_make_callbacks() returns. impl.h declares that function and three more: oncall_resolve_steps() returns the
  * people of each step, oncall_find_next_on_call() those of the next shift, and oncall_each_person() visits everybody
@@ -25,42 +28,67 @@ static bool are_same_people(const struct kap_str *a, size_t na, const struct kap
     return same;
 }
 
-/* Finds the first shift after `time_ns` whose people are neither the same as those on call at that time nor the same as
- * `excluded`. Stores its people and its start, and returns their number, or 0 if there is no such shift. */
-static size_t find_next_except(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
-                               struct kap_people excluded, int64_t *ret_from_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
+/* A search for the first shift after `time_ns` that has people, who are not exactly those of a list in `excluded`. */
+struct shift_search {
+    int64_t time_ns;
+    struct kap_people excluded[2];
+    /* People who are away at `time_ns` do not count. */
+    bool wants_present;
+};
+
+/* Stores the people and the start of the wanted shift, and returns their number, or 0 if there is no such shift. */
+static size_t search_shifts(const struct plan *p, struct kap_duties overrides, const struct shift_search *search,
+                            int64_t *ret_from_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
     const struct kap_duties calendar = oncall_get_calendar_duties(p);
-    struct kap_str now[KAP_ON_CALL_PEOPLE];
-    const size_t n = kap_schedule_at(p->schedule, calendar, overrides, time_ns, now);
-    for (int64_t at_ns = time_ns; at_ns < time_ns + SEARCH_AHEAD_NS;) {
+    for (int64_t at_ns = search->time_ns;;) {
         at_ns = kap_schedule_next_change(p->schedule, calendar, overrides, at_ns);
-        const size_t next = at_ns < time_ns + SEARCH_AHEAD_NS
-                                ? kap_schedule_at(p->schedule, calendar, overrides, at_ns, ret)
-                                : 0;
+        if (at_ns >= search->time_ns + SEARCH_AHEAD_NS)
+            return 0;
+        const size_t nall = kap_schedule_at(p->schedule, calendar, overrides, at_ns, ret);
+        size_t n = 0;
+        for (size_t i = 0; i < nall; i++)
+            if (!search->wants_present || !kap_schedule_is_away(overrides, ret[i], search->time_ns))
+                ret[n++] = ret[i];
         *ret_from_ns = at_ns;
-        if (next && !are_same_people(now, n, ret, next) && !are_same_people(excluded.v, excluded.n, ret, next))
-            return next;
+        if (n && !are_same_people(search->excluded[0].v, search->excluded[0].n, ret, n) &&
+            !are_same_people(search->excluded[1].v, search->excluded[1].n, ret, n))
+            return n;
     }
-    return 0;
+}
+
+size_t oncall_find_on_call(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
+                           struct kap_str ret[KAP_ON_CALL_PEOPLE])
+{
+    struct kap_shift shift;
+    int64_t from_ns;
+    kap_schedule_fill_shift(p->schedule, oncall_get_calendar_duties(p), overrides, time_ns, &shift);
+    if (shift.n == 0 && shift.naway)
+        return search_shifts(p, overrides, &(struct shift_search){ time_ns, .wants_present = true }, &from_ns, ret);
+    memcpy(ret, shift.people, shift.n * sizeof *ret);
+    return shift.n;
 }
 
 size_t oncall_find_next_on_call(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
                                 int64_t *ret_from_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
-    return find_next_except(p, overrides, time_ns, (struct kap_people){ 0 }, ret_from_ns, ret);
+    struct kap_str now[KAP_ON_CALL_PEOPLE];
+    const size_t n = kap_schedule_at(p->schedule, oncall_get_calendar_duties(p), overrides, time_ns, now);
+    return search_shifts(p, overrides, &(struct shift_search){ time_ns, { { now, n } } }, ret_from_ns, ret);
 }
 
-/* Finds the people for a step that notifies "next". It skips the people whom an override replaces at `time_ns`: they
- * are away, even though the shift after the override is theirs. */
+/* Finds the people for a step that notifies "next". It also skips the people whom an override replaces at `time_ns`,
+ * even though the shift after the override is theirs. */
 static size_t find_next_available(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
                                   struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
-    struct kap_str replaced[KAP_ON_CALL_PEOPLE];
-    const size_t n = kap_schedule_at(p->schedule, oncall_get_calendar_duties(p), (struct kap_duties){ 0 }, time_ns,
-                                     replaced);
+    struct kap_str now[KAP_ON_CALL_PEOPLE], replaced[KAP_ON_CALL_PEOPLE];
+    const size_t n = oncall_find_on_call(p, overrides, time_ns, now);
+    const size_t nreplaced = kap_schedule_at(p->schedule, oncall_get_calendar_duties(p), (struct kap_duties){ 0 },
+                                             time_ns, replaced);
+    const struct shift_search search = { time_ns, { { now, n }, { replaced, nreplaced } }, .wants_present = true };
     int64_t from_ns;
-    return find_next_except(p, overrides, time_ns, (struct kap_people){ replaced, n }, &from_ns, ret);
+    return search_shifts(p, overrides, &search, &from_ns, ret);
 }
 
 static void each_person_in(struct kap_people people, void (*fn)(void *ctx, struct kap_str person), void *ctx)
@@ -85,9 +113,13 @@ struct step_builder {
     const struct kap_oncall *o;
     struct kap_steps *steps;
     struct kap_step_people *step;
+    int64_t now_ns;
+    bool ignores_absences;
+    /* The overrides and absences of the schedule that the step is about. */
+    struct kap_duties overrides;
 };
 
-/* Adds a person with all contacts to the step, unless the person is unknown or already in it. */
+/* Adds a person with all contacts to the step, unless the person is unknown, away or already in it. */
 static void add_person(void *ctx, struct kap_str name)
 {
     const struct step_builder *a = ctx;
@@ -96,7 +128,7 @@ static void add_person(void *ctx, struct kap_str name)
     for (size_t i = 0; p && i < a->step->n; i++)
         if (kap_str_eq(a->step->v[i].id, p->id))
             return;
-    if (!p)
+    if (!p || kap_schedule_is_away(a->overrides, p->id, a->now_ns))
         return;
     struct kap_step_contact *contacts = KAP_ARENA_ARRAY(arena, struct kap_step_contact, p->ncontacts);
     for (size_t i = 0; i < p->ncontacts; i++)
@@ -105,123 +137,126 @@ static void add_person(void *ctx, struct kap_str name)
     a->step->v[a->step->n++] = (struct kap_step_person){ kap_arena_str(arena, p->id), contacts, p->ncontacts };
 }
 
-/* Adds the people who are on call in the plan at `now_ns` or, with `is_next`, those of the next shift. The resolved
- * steps are then valid only until the plan's next change of shift. */
-static void add_shift_people(struct step_builder *a, const struct plan *p, bool is_next, int64_t now_ns)
+/* Gives the builder the overrides and absences of the plan. The resolved steps are then valid only until the plan's
+ * next change. */
+static void load_overrides(struct step_builder *a, const struct plan *p)
 {
-    const struct kap_duties calendar = oncall_get_calendar_duties(p);
-    const struct kap_duties overrides = oncall_list_overrides(a->o, p->schedule->id, a->steps->arena);
+    const struct kap_duties all = oncall_list_overrides(a->o, p->schedule->id, a->steps->arena);
+    const int64_t change_ns = kap_schedule_next_change(p->schedule, oncall_get_calendar_duties(p), all, a->now_ns);
+    a->steps->until_ns = KAP_MIN(a->steps->until_ns, change_ns);
+    a->overrides = all;
+    if (!a->ignores_absences)
+        return;
+    struct kap_duty *covers = KAP_ARENA_ARRAY(a->steps->arena, struct kap_duty, all.n + 1);
+    a->overrides = (struct kap_duties){ covers, 0 };
+    for (size_t i = 0; i < all.n; i++)
+        if (!all.v[i].is_away)
+            covers[a->overrides.n++] = all.v[i];
+}
+
+/* Adds the people who are on call in the plan or, with `is_next`, those of the next shift. */
+static void add_shift_people(struct step_builder *a, const struct plan *p, bool is_next)
+{
     struct kap_str people[KAP_ON_CALL_PEOPLE];
-    size_t n = kap_schedule_at(p->schedule, calendar, overrides, now_ns, people);
-    if (is_next)
-        n = find_next_available(p, overrides, now_ns, people);
-    a->steps->until_ns = KAP_MIN(a->steps->until_ns,
-                                 kap_schedule_next_change(p->schedule, calendar, overrides, now_ns));
+    const size_t n = is_next ? find_next_available(p, a->overrides, a->now_ns, people)
+                             : oncall_find_on_call(p, a->overrides, a->now_ns, people);
     a->step->selection = is_next ? KAP_PEOPLE_NEXT : KAP_PEOPLE_ON_CALL;
     each_person_in((struct kap_people){ people, n }, add_person, a);
 }
 
-/* The state while the step "everybody" is resolved. */
-struct everybody {
-    struct step_builder *builder;
-    /* The IDs of the people who are left out. */
-    struct kap_map *away;
-};
-
-static void add_unless_away(void *ctx, struct kap_str name)
+/* Resolves one step. The builder is a copy, because a step may be about another schedule. */
+static void add_step(struct step_builder a, const struct plan *p, const struct kap_step *step)
 {
-    const struct everybody *e = ctx;
-    const struct person *p = oncall_find_person(e->builder->o, name);
-    if (p && !kap_map_get(e->away, p->id))
-        add_person(e->builder, name);
-}
-
-/* Adds all people of the plan, except those who are away according to one of its overrides. Somebody who is on call
- * anyway, because of a newer override, is not away. */
-static void add_everybody(struct step_builder *a, const struct plan *p, int64_t now_ns)
-{
-    struct everybody e = { a, kap_map_new() };
-    struct kap_str on_call[KAP_ON_CALL_PEOPLE];
-    void *value;
-    for (size_t i = 0; kap_map_next(a->o->overrides, &i, NULL, &value);) {
-        const struct override *v = value;
-        if (v->away.n == 0 || v->duty.to_ns <= now_ns || !kap_str_eq(v->schedule, p->schedule->id))
-            continue;
-        struct person *person = oncall_find_person(a->o, v->away);
-        const bool has_begun = v->duty.from_ns <= now_ns;
-        a->steps->until_ns = KAP_MIN(a->steps->until_ns, has_begun ? v->duty.to_ns : v->duty.from_ns);
-        if (person && has_begun)
-            kap_map_put(e.away, person->id, person);
+    a.step = &a.steps->v[a.steps->n++];
+    a.step->after_ns = step->after_ns;
+    if (step->who == KAP_STEP_SCHEDULE) {
+        p = kap_map_get(a.o->schedules, step->schedule);
+        if (!p)
+            return;
+        load_overrides(&a, p);
     }
-    if (kap_map_len(e.away)) {
-        const struct kap_duties calendar = oncall_get_calendar_duties(p);
-        const struct kap_duties overrides = oncall_list_overrides(a->o, p->schedule->id, a->steps->arena);
-        a->steps->until_ns = KAP_MIN(a->steps->until_ns,
-                                     kap_schedule_next_change(p->schedule, calendar, overrides, now_ns));
-        for (size_t i = kap_schedule_at(p->schedule, calendar, overrides, now_ns, on_call); i-- > 0;) {
-            const struct person *person = oncall_find_person(a->o, on_call[i]);
-            if (person)
-                kap_map_del(e.away, person->id);
-        }
-    }
-    oncall_each_person(p, add_unless_away, &e);
-    kap_map_free(e.away);
-}
-
-static void add_step(struct step_builder *a, const struct plan *p, const struct kap_step *step, int64_t now_ns)
-{
-    if (step->who == KAP_STEP_SCHEDULE)
-        p = kap_map_get(a->o->schedules, step->schedule);
-    a->step->after_ns = step->after_ns;
     if (step->who == KAP_STEP_PEOPLE)
-        each_person_in(step->people, add_person, a);
+        each_person_in(step->people, add_person, &a);
     else if (step->who == KAP_STEP_EVERYBODY)
-        add_everybody(a, p, now_ns);
-    else if (p)
-        add_shift_people(a, p, step->who == KAP_STEP_NEXT, now_ns);
+        oncall_each_person(p, add_person, &a);
+    else
+        add_shift_people(&a, p, step->who == KAP_STEP_NEXT);
 }
 
+/* Resolves all steps. The caller frees the `steps` of the result. */
+static struct step_builder build_steps(const struct plan *p, int64_t now_ns, bool ignores_absences)
+{
+    struct step_builder a = { p->owner, kap_steps_new(), .now_ns = now_ns, .ignores_absences = ignores_absences };
+    a.steps->repeat_ns = p->schedule->repeat_ns;
+    load_overrides(&a, p);
+    for (size_t i = 0; i < p->schedule->nsteps; i++)
+        add_step(a, p, &p->schedule->steps[i]);
+    return a;
+}
+
+static bool have_people(const struct kap_steps *steps)
+{
+    for (size_t i = 0; i < steps->n; i++)
+        if (steps->v[i].n)
+            return true;
+    return false;
+}
+
+/* If absences leave all steps empty, the first one gets the remaining people of the schedule. If there are none, the
+ * absences do not count, because a holiday must not lose a page. */
 struct kap_steps *oncall_resolve_steps(const struct plan *p, int64_t now_ns)
 {
+    struct step_builder present = build_steps(p, now_ns, false);
+    if (have_people(present.steps))
+        return present.steps;
+    struct kap_steps *regardless = build_steps(p, now_ns, true).steps;
+    present.step = &present.steps->v[0];
+    if (have_people(regardless))
+        oncall_each_person(p, add_person, &present);
+    const bool has_others = have_people(present.steps);
+    kap_steps_free(has_others ? regardless : present.steps);
+    return has_others ? present.steps : regardless;
+}
+
+/* Returns a single step that has this person even during an absence, or nobody if the person is unknown. */
+static struct kap_steps *make_person_step(const struct kap_oncall *o, struct kap_str id)
+{
     struct kap_steps *ret = kap_steps_new();
-    ret->repeat_ns = p->schedule->repeat_ns;
-    for (size_t i = 0; i < p->schedule->nsteps; i++) {
-        struct step_builder a = { p->owner, ret, &ret->v[ret->n++] };
-        add_step(&a, p, &p->schedule->steps[i], now_ns);
-    }
+    add_person(&(struct step_builder){ o, ret, &ret->v[ret->n++] }, id);
     return ret;
 }
 
-/* Returns a single step that has this person, or nobody if the person is unknown. */
 static struct kap_steps *get_person_step(void *ctx, struct kap_str id)
 {
     struct kap_oncall *o = ctx;
-    struct kap_steps *ret = kap_steps_new();
     kap_lock(&o->lock);
-    add_person(&(struct step_builder){ o, ret, &ret->v[ret->n++] }, id);
+    struct kap_steps *ret = make_person_step(o, id);
     kap_unlock(&o->lock);
     return ret;
+}
+
+/* Returns whom a personal schedule such as "@ann" notifies, or NULL if it does not exist or is not personal. */
+static const struct person *find_owner(const struct kap_oncall *o, struct kap_str schedule)
+{
+    return kap_schedule_is_personal(schedule)
+               ? oncall_find_person_or_successor(o, kap_strn(schedule.p + 1, schedule.n - 1))
+               : NULL;
 }
 
 /* Returns the resolved steps of a schedule, which may be a personal one, or NULL if it does not exist. */
 static struct kap_steps *get_schedule_steps(void *ctx, struct kap_str schedule, int64_t now_ns)
 {
     struct kap_oncall *o = ctx;
-    if (kap_schedule_is_personal(schedule)) {
-        struct kap_steps *own = get_person_step(o, kap_strn(schedule.p + 1, schedule.n - 1));
-        if (own->v[0].n)
-            return own;
-        kap_steps_free(own);
-        return NULL;
-    }
     kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
-    struct kap_steps *ret = p ? oncall_resolve_steps(p, now_ns) : NULL;
+    const struct person *owner = find_owner(o, schedule);
+    struct kap_steps *ret = p ? oncall_resolve_steps(p, now_ns) : owner ? make_person_step(o, owner->id) : NULL;
     kap_unlock(&o->lock);
     return ret;
 }
 
-/* Calls fn() with the ID of each schedule, and with each name of each person. */
+/* Calls fn() with the ID of each schedule, and with each name of each person. The names of a removed person keep
+ * leading to that person's own schedule, so that its open alerts stay in their topic. */
 static void each_name(void *ctx, kap_name_fn *fn, void *fn_ctx)
 {
     struct kap_oncall *o = ctx;
@@ -237,6 +272,14 @@ static void each_name(void *ctx, kap_name_fn *fn, void *fn_ctx)
             fn(fn_ctx, p->names.v[k], id, KAP_NAME_KIND_ALIAS);
         for (size_t k = 0; k < p->addresses.n; k++)
             fn(fn_ctx, p->addresses.v[k], id, KAP_NAME_KIND_ADDRESS);
+    }
+    for (size_t i = 0; kap_map_next(o->successions, &i, &id, &value);) {
+        const struct succession *s = value;
+        for (size_t k = 0; k <= s->names.n; k++) {
+            const struct kap_str name = k < s->names.n ? s->names.v[k] : id;
+            if (kap_directory_is_former_name(oncall_get_directory(o), name))
+                fn(fn_ctx, name, id, KAP_NAME_KIND_ADDRESS);
+        }
     }
     kap_unlock(&o->lock);
 }
@@ -282,8 +325,9 @@ static void each_schedule_contact(void *ctx, struct kap_str schedule, void (*fn)
     kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
     list_schedule(&l, schedule);
-    if (kap_schedule_is_personal(schedule))
-        list_contacts(&l, kap_strn(schedule.p + 1, schedule.n - 1));
+    const struct person *owner = find_owner(o, schedule);
+    if (owner)
+        list_contacts(&l, owner->id);
     for (size_t i = 0; p && i < p->schedule->nsteps; i++)
         if (p->schedule->steps[i].who == KAP_STEP_SCHEDULE)
             list_schedule(&l, p->schedule->steps[i].schedule);

@@ -1,8 +1,8 @@
 /* The command `kapacitor oncall`, which acts on the on-call definitions that all members of a cluster share. `list`
  * shows who is on call, `people` lists the people, `check` checks the schedules for problems, and `test` tests a
- * person's contacts. `override` adds an override, and `remove` removes a person, a schedule or an override. An
- * "override" puts another person on call in a schedule for a limited time. Times are printed in the zone of their
- * schedule, in which `override` also reads them.
+ * person's contacts. `override` adds an override, `away` adds an absence, and `cover` covers the shifts that one leaves
+ * open. `remove` removes any of these, a person or a schedule. An "override" puts another person on call in a schedule
+ * for a limited time. Times are printed in the zone of their schedule, in which `override` also reads them.
  *
  * Each subcommand calls the API below /oncall, and its function returns the exit code. */
 #include "base/encoding/json_member.h"
@@ -18,17 +18,18 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* The values of -from, -to and -away. Each is NULL if the flag is not given. */
-static const char *from, *to, *away;
-static bool is_forced, tells;
+/* The values of -from, -to, -away and -successor. Each is NULL if the flag is not given. */
+static const char *from, *to, *away, *successor;
+static bool is_forced, tells, only_plans;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "from", &from,
       "When it begins, such as '2027-01-04 18:00' in the zone of the schedule. Default: now." },
     { KAP_FLAG_STRING, "to", &to, "When it ends, or how long it lasts, such as 8h." },
-    { KAP_FLAG_STRING, "away", &away,
-      "A person whom the step `everybody` leaves out meanwhile, as during an illness." },
+    { KAP_FLAG_STRING, "away", &away, "A person who is away meanwhile, in all schedules." },
+    { KAP_FLAG_STRING, "successor", &successor, "Who gets the shifts and pages of the deleted person." },
+    { KAP_FLAG_BOOL, "plan", &only_plans, "Show what depends on the person, and delete nothing." },
     { KAP_FLAG_BOOL, "tell", &tells, "Send a message to the person, and to those who are replaced." },
-    { KAP_FLAG_BOOL, "force", &is_forced, "Delete a person even if a schedule or an override names them." },
+    { KAP_FLAG_BOOL, "force", &is_forced, "Delete only the person, without a successor, and keep the login." },
     KAP_JSON_FLAG,
     { 0 },
 };
@@ -84,8 +85,20 @@ static void add_overrides(const json_t *schedule, struct kap_buf *out)
     }
 }
 
-/* Prints who is on call now and next in each schedule. The overrides go to standard error, so that scripts find one
- * row for each schedule on standard output. */
+static void add_absences(const json_t *overview, struct kap_buf *out)
+{
+    const json_t *v;
+    size_t i;
+    json_array_foreach(json_object_get(overview, "absences"), i, v)
+    {
+        kap_buf_addf(out, "Absence %s: %s is away", kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "person"));
+        add_range(v, v, out);
+        kap_buf_addc(out, '\n');
+    }
+}
+
+/* Prints who is on call now and next in each schedule. The overrides and absences go to standard error, so that scripts
+ * find one row for each schedule on standard output. */
 static int list_schedules(struct kap_client *c)
 {
     static const struct kap_text_column columns[] = {
@@ -116,6 +129,7 @@ static int list_schedules(struct kap_client *c)
     kap_text_table_free(t);
     KAP_AUTO_BUF struct kap_buf overrides = { 0 };
     json_array_foreach(json_object_get(response, "schedules"), i, s) add_overrides(s, &overrides);
+    add_absences(response, &overrides);
     json_decref(response);
     const int code = kap_command_print(&out);
     fflush(stdout);
@@ -128,7 +142,7 @@ static int compare_people(const void *left, const void *right)
     return strcmp(kap_json_get_cstr(*(json_t *const *)left, "id"), kap_json_get_cstr(*(json_t *const *)right, "id"));
 }
 
-/* Prints each person with the IDs of the contacts. */
+/* Prints each person with the IDs of the contacts. The absences and successions go to standard error. */
 static int list_people(struct kap_client *c)
 {
     static const struct kap_text_column columns[] = { { "Person", 0, false, false }, { "Contacts", 0, false, false } };
@@ -153,7 +167,17 @@ static int list_people(struct kap_client *c)
     }
     kap_text_table_print(t, &out);
     kap_text_table_free(t);
-    return kap_command_print(&out);
+    KAP_AUTO_BUF struct kap_buf notes = { 0 };
+    const json_t *successions = json_object_get(response, "successions");
+    add_absences(response, &notes);
+    for (size_t i = 0; i < json_array_size(successions); i++)
+        kap_buf_addf(&notes, "Succession %s: %s gets the pages\n",
+                     kap_json_get_cstr(json_array_get(successions, i), "id"),
+                     kap_json_get_cstr(json_array_get(successions, i), "successor"));
+    const int code = kap_command_print(&out);
+    fflush(stdout);
+    fputs(kap_buf_str(&notes).p, stderr);
+    return code;
 }
 
 /* Appends a text "ID: PROBLEM", preceded by `prefix`, to the array `out` for problems of the people or schedules in
@@ -270,13 +294,42 @@ static void add_stored_range(struct kap_client *c, const char *schedule_id, cons
     }
 }
 
+/* Appends who was told of a change of shifts, and warns of those who were not. */
+static void add_told(const json_t *response, struct kap_buf *out)
+{
+    const json_t *told;
+    size_t i;
+    json_array_foreach(json_object_get(response, "told"), i, told)
+    {
+        if (kap_json_get_str(told, "contact").n)
+            kap_buf_addf(out, "%s: sent\n", kap_json_get_cstr(told, "contact"));
+        else
+            fprintf(stderr, "warning: %s could not be told\n", kap_json_get_cstr(told, "person"));
+    }
+}
+
+/* Sends a request that changes shifts, and prints its description and who was told. */
+static int change_shifts(struct kap_client *c, const char *method, const char *path, const json_t *body)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    json_auto_t *response = NULL;
+    struct kap_error err;
+    if (kap_client_call_json(c, method, path, body, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    if (kap_command_json)
+        return kap_command_print_json(json_incref(response));
+    if (kap_json_get_str(response, "text").n)
+        kap_buf_addf(&out, "%s\n", kap_json_get_cstr(response, "text"));
+    add_told(response, &out);
+    return kap_command_print(&out);
+}
+
 /* Creates an override, and prints its time range and who was told. */
 static int put_override(struct kap_client *c, const char *schedule, const char *person)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
-    json_t *response, *told;
-    size_t i;
+    json_t *response;
     if (!to)
         return kap_command_usage_error("Must say with -to when the override ends");
     if (send_override(c, schedule, person, &response, &err) != KAP_OK)
@@ -286,24 +339,137 @@ static int put_override(struct kap_client *c, const char *schedule, const char *
     kap_buf_addf(&out, "%s is on call for %s", person, schedule);
     add_stored_range(c, schedule, kap_json_get_cstr(response, "id"), &out);
     kap_buf_addf(&out, "; to end this early: kapacitor oncall delete override %s\n", kap_json_get_cstr(response, "id"));
-    json_array_foreach(json_object_get(response, "told"), i, told)
-    {
-        if (kap_json_get_str(told, "contact").n)
-            kap_buf_addf(&out, "%s: sent\n", kap_json_get_cstr(told, "contact"));
-        else
-            fprintf(stderr, "warning: %s could not be told\n", kap_json_get_cstr(told, "person"));
-    }
+    add_told(response, &out);
     json_decref(response);
     return kap_command_print(&out);
 }
 
-/* Deletes a person, a schedule or an override, as `kind` selects. The server refuses to delete a person whom a schedule
- * or an override still names. With -force it only warns. */
+/* Creates an absence, and prints the shifts that it leaves open with the command that covers them. */
+static int put_absence(struct kap_client *c, const char *person)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 }, path = { 0 };
+    json_auto_t *created = NULL, *open = NULL, *overview = NULL;
+    const json_t *v;
+    struct kap_error err;
+    size_t i;
+    if (!to)
+        return kap_command_usage_error("Must say with -to when the person is back");
+    json_auto_t *absence = json_pack("{s:s, s:s, s:s*}", "person", person, "to", to, "from", from);
+    if (kap_client_call_json(c, "POST", "/oncall/absences", absence, &created, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    const char *id = kap_json_get_cstr(created, "id");
+    kap_buf_addf(&path, "/oncall/absences/%s/shifts", id);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &open, &err) != KAP_OK ||
+        kap_client_call_json(c, "GET", "/oncall", NULL, &overview, &err) != KAP_OK) {
+        (void)kap_wrap(&err, "the absence %s is stored, but its open shifts are unknown", id);
+        return kap_program_report_error(&err);
+    }
+    if (kap_command_json)
+        return kap_command_print_json(json_pack("{s:s, s:O?}", "id", id, "shifts", json_object_get(open, "shifts")));
+    kap_buf_addf(&out, "%s is away", person);
+    json_array_foreach(json_object_get(overview, "absences"), i, v)
+    {
+        if (kap_str_is(kap_json_get_str(v, "id"), id))
+            add_range(v, v, &out);
+    }
+    kap_buf_addf(&out, "; to end this early: kapacitor oncall delete absence %s\n", id);
+    json_array_foreach(json_object_get(open, "shifts"), i, v)
+    {
+        kap_buf_addf(&out, "Open shift: %s", kap_json_get_cstr(v, "schedule"));
+        add_range(v, v, &out);
+        kap_buf_addc(&out, '\n');
+    }
+    if (i)
+        kap_buf_addf(
+            &out,
+            "The next person is paged in an open shift. To name somebody: kapacitor oncall cover -tell %s PERSON\n",
+            id);
+    else
+        kap_buf_adds(&out, "No shift is left open.\n");
+    return kap_command_print(&out);
+}
+
+static int cover_absence(struct kap_client *c, const char *absence, const char *person)
+{
+    json_auto_t *cover = json_pack("{s:s, s:s, s:b}", "absence", absence, "person", person, "tell", tells);
+    return change_shifts(c, "POST", "/oncall/covers", cover);
+}
+
+/* Appends what depends on a person, and what a removal does with it. */
+static void add_removal(const json_t *report, struct kap_buf *out)
+{
+    static const char *const lists[][2] = {
+        { "heartbeats", "Heartbeats, which go to the successor" },
+        { "predecessors", "Pages for removed people, which go to the successor" },
+        { "alerts", "Open alerts, which page again" },
+        { "logins", "Logins, which end" },
+        { "tokens", "Tokens, which end" },
+        { "site-tokens", "Tokens of the site, which stay valid until you rotate them" },
+        { "files", "Files, which you must change too, or applying them undoes this" },
+    };
+    const json_t *schedule, *shift;
+    size_t i, k;
+    json_array_foreach(json_object_get(report, "schedules"), i, schedule)
+    {
+        kap_buf_addf(out, "Schedule %s, in which the successor takes over\n", kap_json_get_cstr(schedule, "id"));
+        json_array_foreach(json_object_get(schedule, "shifts"), k, shift)
+        {
+            kap_buf_adds(out, "  shift");
+            add_range(schedule, shift, out);
+            kap_buf_addc(out, '\n');
+        }
+    }
+    for (i = 0; i < KAP_COUNT(lists); i++) {
+        const json_t *list = json_object_get(report, lists[i][0]);
+        const size_t n = json_array_size(list);
+        if (n)
+            kap_buf_addf(out, "%s\n", lists[i][1]);
+        for (k = 0; k < n; k++)
+            kap_buf_addf(out, "  %s\n", kap_json_text(json_array_get(list, k)).p);
+        if (strcmp(lists[i][0], "alerts") == 0 && kap_json_get_int(report, "alert-count") > (json_int_t)n)
+            kap_buf_addf(out, "  and %lld more\n", kap_json_get_int(report, "alert-count") - (json_int_t)n);
+    }
+}
+
+/* Prints what depends on a person, and then removes the person with the login, unless a successor is missing. */
+static int remove_person(struct kap_client *c, const char *id)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
+    json_auto_t *report = NULL, *body = json_pack("{s:s*}", "successor", successor), *done = NULL;
+    struct kap_error err;
+    kap_buf_adds(&path, "/oncall/removals/");
+    kap_client_escape(&path, id);
+    if (kap_client_call_json(c, "GET", path.p, NULL, &report, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    add_removal(report, &out);
+    if (only_plans && out.n == 0)
+        kap_buf_addf(&out, "Nothing depends on %s.\n", id);
+    const int code = kap_command_print(&out);
+    fflush(stdout);
+    if (only_plans || kap_client_call_json(c, "POST", path.p, body, &done, &err) == KAP_OK)
+        return code;
+    const int failure = kap_program_report_error(&err);
+    if (!successor && json_is_true(json_object_get(report, "needs-successor")))
+        fprintf(stderr, "`kapacitor oncall delete person -successor PERSON %s` passes all this on.\n", id);
+    if (!successor && strstr(err.msg, "cannot be removed while named by"))
+        fprintf(stderr, "`kapacitor oncall delete person -force %s` removes the person anyway.\n", id);
+    return failure;
+}
+
+/* Deletes the definition of the kind that the word `kind` selects. The end of an override puts somebody else on call,
+ * so both people are always told. */
 static int remove_definition(struct kap_client *c, const char *kind, const char *id)
 {
-    static const char *const kinds[][2] = { { "person", "people" },
-                                            { "schedule", "schedules" },
-                                            { "override", "overrides" } };
+    static const char *const kinds[][3] = { { "person", "people", "?force=true" },
+                                            { "schedule", "schedules", "" },
+                                            { "override", "overrides", "?tell=true" },
+                                            { "absence", "absences", "" },
+                                            { "succession", "successions", "" } };
+    const bool is_person = strcmp(kind, "person") == 0;
+    if (is_person && !is_forced)
+        return remove_person(c, id);
+    if (successor || only_plans)
+        return kap_command_usage_error("-successor and -plan are only for a person, and not with -force");
     for (size_t i = 0; i < KAP_COUNT(kinds); i++) {
         KAP_AUTO_BUF struct kap_buf path = { 0 };
         struct kap_error err;
@@ -311,17 +477,14 @@ static int remove_definition(struct kap_client *c, const char *kind, const char 
             continue;
         kap_buf_addf(&path, "/oncall/%s/", kinds[i][1]);
         kap_client_escape(&path, id);
-        kap_buf_adds(&path, is_forced && strcmp(kind, "person") == 0 ? "?force=true" : "");
-        if (strcmp(kind, "schedule") == 0 || (is_forced && strcmp(kind, "person") == 0))
+        kap_buf_adds(&path, kinds[i][2]);
+        if (strcmp(kind, "override") == 0)
+            return change_shifts(c, "DELETE", path.p, NULL);
+        if (is_person || strcmp(kind, "schedule") == 0)
             kap_command_warn_of_lost_pages(c, kinds[i][1], json_pack("{s:n}", id));
-        if (kap_client_call(c, "DELETE", path.p, NULL, NULL, &err) == KAP_OK)
-            return 0;
-        const int code = kap_program_report_error(&err);
-        if (!is_forced && strstr(err.msg, "cannot be removed while named by"))
-            fprintf(stderr, "`kapacitor oncall delete person -force %s` removes the person anyway.\n", id);
-        return code;
+        return kap_client_call(c, "DELETE", path.p, NULL, NULL, &err) == KAP_OK ? 0 : kap_program_report_error(&err);
     }
-    return kap_command_usage_error("Must specify 'person', 'schedule' or 'override'");
+    return kap_command_usage_error("Must specify 'person', 'schedule', 'override', 'absence' or 'succession'");
 }
 
 /* Returns a new array with the receipts of a tested contact, newest first. Waits for one until `deadline_ns`. */
@@ -410,6 +573,10 @@ static int run_oncall(struct kap_client *c, const struct kap_command *self, char
         return test_contacts(c, args[1]);
     if (n == 3 && strcmp(args[0], "override") == 0)
         return put_override(c, args[1], args[2]);
+    if (n == 2 && strcmp(args[0], "away") == 0)
+        return put_absence(c, args[1]);
+    if (n == 3 && strcmp(args[0], "cover") == 0)
+        return cover_absence(c, args[1], args[2]);
     if (n == 3 && strcmp(args[0], "remove") == 0)
         return remove_definition(c, args[1], args[2]);
     return kap_command_report_mismatch();

@@ -1,9 +1,11 @@
-/* The routes below /oncall, which show who is on call and manage the three kinds of definitions behind that
+/* The routes below /oncall, which show who is on call and manage the kinds of definitions behind that
  * (oncall/oncall.h):
  *
  * - /oncall/people: people with their *contacts*, which are the handlers that reach them.
  * - /oncall/schedules: who is on call when. A schedule also has ID/shifts, and ID.ics for calendar programs.
  * - /oncall/overrides: temporary replacements in a schedule.
+ * - /oncall/absences: times in which a person is away. ID/shifts has the shifts that one leaves open.
+ * - /oncall/successions: who gets the pages of removed people.
  *
  * POST /oncall/test/PERSON sends a test message to each contact of a person. The routes run in the `http call` pool. */
 #include "config/definitions/users.h"
@@ -18,6 +20,7 @@
 #include "oncall/read.h"
 #include "oncall/calendars/calendar_source.h"
 #include "oncall/schedule.h"
+#include "oncall/shift_changes.h"
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
 #include "base/time/duration.h"
@@ -29,7 +32,14 @@
 #include "api/http/idempotency.h"
 
 /* The path segment of each kind of definition, indexed by enum kap_oncall_kind. */
-static const char *const kind_paths[KAP_ONCALL_KINDS] = { "people", "schedules", "overrides" };
+static const char *const kind_paths[KAP_ONCALL_KINDS] = { "people", "schedules", "overrides", "absences",
+                                                          "successions" };
+
+/* Returns whether definitions of this kind come from files, and so have versions and validation. */
+static bool has_files(enum kap_oncall_kind kind)
+{
+    return kind == KAP_ONCALL_PERSON || kind == KAP_ONCALL_SCHEDULE;
+}
 
 /* Handles GET /oncall. */
 static void show_overview(void *ctx, struct kap_request *rq)
@@ -54,7 +64,8 @@ static bool parse_path(struct kap_request *rq, enum kap_oncall_kind *kind, struc
             *kind = (enum kap_oncall_kind)k;
             return true;
         }
-    kap_reply_error(rq, 404, "/oncall has people, schedules and overrides, not \"%.*s\"", KAP_STR_ARG(segment));
+    kap_reply_error(rq, 404, "/oncall has people, schedules, overrides, absences and successions, not \"%.*s\"",
+                    KAP_STR_ARG(segment));
     return false;
 }
 
@@ -124,7 +135,17 @@ static void show_calendar(const struct kap_api *api, struct kap_request *rq, str
         kap_reply_failure(rq, err.status, &err);
 }
 
-/* Handles GET /oncall/KIND/ID, with the two special paths of a schedule. */
+static void show_open_shifts(const struct kap_api *api, struct kap_request *rq, struct kap_str absence)
+{
+    json_auto_t *response = json_pack("{s:[]}", "shifts");
+    struct kap_error err;
+    if (kap_oncall_list_open_shifts(api->oncall, absence, json_object_get(response, "shifts"), &err) == KAP_OK)
+        kap_reply_indented_tree(rq, response);
+    else
+        kap_reply_failure(rq, err.status, &err);
+}
+
+/* Handles GET /oncall/KIND/ID, with the special paths of a schedule and an absence. */
 static void show_resource(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -135,6 +156,8 @@ static void show_resource(void *ctx, struct kap_request *rq)
         return;
     if (kind == KAP_ONCALL_SCHEDULE && kap_str_is(rest, "shifts")) {
         show_shifts(api, rq, id);
+    } else if (kind == KAP_ONCALL_ABSENCE && kap_str_is(rest, "shifts")) {
+        show_open_shifts(api, rq, id);
     } else if (kind == KAP_ONCALL_SCHEDULE && kap_str_has_suffix(id, ics)) {
         show_calendar(api, rq, kap_strn(id.p, id.n - ics.n));
     } else {
@@ -142,10 +165,10 @@ static void show_resource(void *ctx, struct kap_request *rq)
     }
 }
 
-/* Begins a change under the request's `if-version` (edits.h). Overrides have no version that users know. */
+/* Begins a change under the request's `if-version` (edits.h). */
 static bool begin_edit(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind, struct kap_str id)
 {
-    return kind == KAP_ONCALL_OVERRIDE || kap_edit_begin(api, rq, kind_paths[kind], id);
+    return !has_files(kind) || kap_edit_begin(api, rq, kind_paths[kind], id);
 }
 
 /* Stores a definition, and responds with its ID. The response also has the findings of validation for a person or a
@@ -156,7 +179,7 @@ static void store_definition(const struct kap_api *api, struct kap_request *rq, 
     struct kap_error err;
     struct kap_json j;
     kap_on_call_normalize_keys(json); /* The key "by" may be written in any case. */
-    if (kind == KAP_ONCALL_OVERRIDE)
+    if (kind == KAP_ONCALL_OVERRIDE || kind == KAP_ONCALL_ABSENCE)
         kap_api_set_author(rq, json, "by", false);
     if (kap_json_get_str(json, "by").n > KAP_AUTHOR_BYTES) {
         kap_reply_error(rq, 400, "\"by\" is too long: at most %d bytes", KAP_AUTHOR_BYTES);
@@ -171,7 +194,7 @@ static void store_definition(const struct kap_api *api, struct kap_request *rq, 
         kap_reply_failure(rq, err.status, &err);
         return;
     }
-    if (kind != KAP_ONCALL_OVERRIDE)
+    if (has_files(kind))
         kap_reply_validation(api, rq, kind_paths[kind], kap_buf_str(&id), json_incref(json));
     kap_reply_json(rq, &j);
     kap_json_object(&j);
@@ -191,7 +214,7 @@ static void define_from_body(void *ctx, struct kap_request *rq, enum kap_oncall_
         kap_reply_error(rq, 400, "invalid json: %s", err.msg);
         return;
     }
-    if (kind == KAP_ONCALL_OVERRIDE)
+    if (kind == KAP_ONCALL_OVERRIDE || kind == KAP_ONCALL_ABSENCE)
         kap_request_set_derived_id(rq, json);
     store_definition(ctx, rq, kind, json);
     json_decref(json);
@@ -275,17 +298,22 @@ static void handle_delete(void *ctx, struct kap_request *rq)
         delete_definition(ctx, rq, kind, id);
 }
 
-/* Handles POST /oncall/overrides. Overrides have routes of their own, because responders (users who may only react to
- * alerts) may change them, but not people or schedules. */
+/* Handles POST /oncall/overrides. Overrides and absences have routes of their own, because responders (users who may
+ * only react to alerts) may change them, but not people or schedules. */
 static void define_override(void *ctx, struct kap_request *rq)
 {
     define_from_body(ctx, rq, KAP_ONCALL_OVERRIDE);
 }
 
-static void delete_override(void *ctx, struct kap_request *rq)
+static void define_absence(void *ctx, struct kap_request *rq)
+{
+    define_from_body(ctx, rq, KAP_ONCALL_ABSENCE);
+}
+
+static void delete_absence(void *ctx, struct kap_request *rq)
 {
     struct kap_str raw = kap_path_get_raw_tail(rq);
-    delete_definition(ctx, rq, KAP_ONCALL_OVERRIDE, kap_path_cut_segment(rq, &raw, NULL));
+    delete_definition(ctx, rq, KAP_ONCALL_ABSENCE, kap_path_cut_segment(rq, &raw, NULL));
 }
 
 /* --- Testing the contacts of a person --- */
@@ -375,6 +403,7 @@ const struct kap_route kap_routes_oncall[] = {
     { "POST", "/oncall/", handle_define, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "if-version" },
     { "DELETE", "/oncall/", handle_delete, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "force if-version" },
     { "POST", "/oncall/overrides", define_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 128 << 10 },
-    { "DELETE", "/oncall/overrides/", delete_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
+    { "POST", "/oncall/absences", define_absence, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 8192 },
+    { "DELETE", "/oncall/absences/", delete_absence, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };
