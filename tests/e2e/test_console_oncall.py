@@ -66,7 +66,7 @@ class Shifts(Screen, test_shifts.Team):
         self.assertEqual(self.list_sent(), [('Message', ANN), ('Message', NEW)])
         self.wait_for_next_press()
         self.click('Undo')
-        self.b.sees('Please let ann and eva know')
+        self.b.sees('The change is undone. Told ann and eva.')
         self.assertEqual(self.list_shifts(), before)
 
     def test_a_click_covers_a_part_of_a_shift_in_the_zone_of_the_schedule(self):
@@ -97,7 +97,7 @@ class Shifts(Screen, test_shifts.Team):
         self.open('/oncall', ANN, 'Test my contacts', user='ann')
         self.assertNotIn(BEN, self.b.text())
         self.assertEqual(self.b.eval('[...document.querySelectorAll("[aria-label=People] button")].map((b) => b.innerText)'),
-                         ['SMS', 'Test my contacts', 'New contact…'])
+                         ['SMS', 'Test my contacts', 'New contact…', 'Absence of ann…', 'Absence of ben…', 'Absence of eva…'])
         self.click('SMS')
         self.b.sees('This person comes from the file <img src=x onerror=alert(1)>.yaml')
         self.fill('recipient', '555 0133\n')

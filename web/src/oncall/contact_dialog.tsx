@@ -115,8 +115,7 @@ export function ContactDialog(props: {
     await assertValid({ people: { [id]: { id, contacts: [{ ...contact, options: destination.readOptions() }] } } })
     const edited = replaceContact(latestPerson, { ...contact, options: destination.readOptions() })
     if (!(await confirmPageEffects({ people: { [id]: edited }, configures: [destination.kind?.service?.section ?? ''] }))) return
-    await login.create()
-    await destination.save(person, (options) => putContact(latestPerson, { ...contact, options }))
+    await login.saveWith(() => destination.save(person, (options) => putContact(latestPerson, { ...contact, options })))
     const saved = await request<PersonDefinition>('GET', buildPath('oncall', 'people', id))
     // The person is stored by now, so an error must not keep the dialog open: saving again would add the contact twice.
     const outcome =

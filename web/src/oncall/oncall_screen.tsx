@@ -1,7 +1,6 @@
 /* The screen "On call": each schedule with its shifts, overrides and escalation steps, followed by the people. */
 
 import { useRef, useState } from 'preact/hooks'
-import { deleteResource } from '../api/client'
 import { mayChange, mayRespond } from '../api/session'
 import type { OnCallOverview, Schedule } from '../api/types'
 import { useAction } from '../api/use_action'
@@ -13,15 +12,15 @@ import { EmptyState } from '../components/empty_state'
 import { Hints } from '../components/hints'
 import { LevelIcon } from '../components/level_icon'
 import { useTitle } from '../components/page_title'
+import { confirmAction } from '../components/prompt'
 import { Section } from '../components/section'
 import { formatDuration, formatList, now, pluralize } from '../lib/format'
-import { buildPath } from '../lib/router'
 import { PeopleSection } from './people'
 import { ScheduleDialog } from './schedule_dialog'
 import { STEP_NAMES } from './schedule_draft'
 import { formatPeople, ShiftCalendar } from './shift_calendar'
-import { changeShifts } from './shift_dialog'
-import { createTimeZone, formatWallTime, fromInputValue, type TimeZone } from './time_zone'
+import { changeShifts, endOverrides } from './shift_dialog'
+import { createTimeZone, formatRange, formatWallTime, fromInputValue, type TimeZone } from './time_zone'
 
 function formatHeadline({ schedules }: OnCallOverview): string {
   const [first] = schedules
@@ -97,7 +96,21 @@ function listProblems(schedule: Schedule): string[] {
   return [...firstGap, ...problems.slice(0, gapsBegin)]
 }
 
-function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people: string[]; onEdit: () => void }) {
+/* Ends a cover, or both halves of a swap, whose IDs differ only in the suffix "-2". */
+async function endCover(schedule: Schedule, id: string, zone: TimeZone): Promise<void> {
+  const ended = schedule.overrides.filter((other) => [id, `${id}-2`].includes(other.id) || `${other.id}-2` === id)
+  const turns = ended.map((override) => `${override.person} no longer takes over from ${formatRange(zone, override)}.`)
+  const noun = ended.length > 1 ? 'swap' : 'cover'
+  if (!(await confirmAction(`End the ${noun}`, `${turns.join(' ')} Both people are told. Whoever is away stays away.`))) return
+  await endOverrides(
+    ended.map((override) => override.id),
+    true,
+    `The ${noun} has ended.`
+  )
+}
+
+function ScheduleCard({ schedule, overview, onEdit }: { schedule: Schedule; overview: OnCallOverview; onEdit: () => void }) {
+  const people = overview.people.map((person) => person.id).sort()
   const [runAction, error] = useAction()
   const zone = createTimeZone(schedule.zone)
   const { steps } = schedule
@@ -115,6 +128,7 @@ function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people
                   <Avatar key={name} name={name} />
                 ))}
                 <b>{formatPeople(schedule['on-call'])}</b> {schedule.until && `until ${formatInZone(schedule.until)}`}
+                {schedule.away && `. Away: ${formatList(schedule.away)}`}
               </span>
             </div>
             <div>
@@ -137,7 +151,7 @@ function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people
                   {mayRespond() && (
                     <Button
                       label={`End ${override.person}’s turn`}
-                      onClick={() => runAction(() => deleteResource(`/oncall${buildPath('overrides', override.id)}`))}
+                      onClick={() => runAction(() => endCover(schedule, override.id, zone))}
                     />
                   )}
                 </span>
@@ -151,7 +165,12 @@ function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people
               <span>{text}</span>
             </p>
           ))}
-          <ShiftCalendar schedule={schedule.id} zone={zone} people={people} />
+          <ShiftCalendar
+            schedule={schedule.id}
+            zone={zone}
+            people={people}
+            revision={JSON.stringify([schedule['on-call'], schedule.next, schedule.until, schedule.overrides, overview.absences])}
+          />
         </div>
         <div class="pane">
           <div class="section">
@@ -204,12 +223,7 @@ export function OnCallScreen() {
       {overview?.schedules
         .toSorted((a, b) => a.id.localeCompare(b.id))
         .map((schedule) => (
-          <ScheduleCard
-            key={schedule.id}
-            schedule={schedule}
-            people={overview.people.map((person) => person.id).sort()}
-            onEdit={() => setDialog({ schedule })}
-          />
+          <ScheduleCard key={schedule.id} schedule={schedule} overview={overview} onEdit={() => setDialog({ schedule })} />
         ))}
       <Hints kind="schedule" />
       {overview && <PeopleSection overview={overview} />}

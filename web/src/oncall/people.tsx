@@ -1,34 +1,38 @@
-/* The list of people with their contacts, and a test of each. */
+/* The list of people with their contacts, absences and logins. */
 
 import { useState } from 'preact/hooks'
-import { deleteResource, request } from '../api/client'
-import { mayChange } from '../api/session'
+import { request } from '../api/client'
+import { mayChange, mayRespond } from '../api/session'
 import type { OnCallOverview, Person, Receiver, Responses } from '../api/types'
 import { useAction } from '../api/use_action'
 import { useResponse } from '../api/use_response'
 import { Avatar } from '../components/avatar'
 import { ErrorBanner } from '../components/banners'
 import { Button } from '../components/button'
-import { confirmAction } from '../components/prompt'
 import { Section } from '../components/section'
-import { showMessage } from '../components/toast'
-import { describeLostPages } from '../handlers/page_effects'
 import { getProductName } from '../handlers/products'
 import { describeConditions, useReceivers } from '../handlers/receivers'
-import { changeReceiversAndCleanUp } from '../handlers/service_settings'
 import { buildPath } from '../lib/router'
+import { AbsenceDialog, AbsenceLine, CoverDialog } from './absences'
 import { ContactDialog, type ContactRef } from './contact_dialog'
+import { LoginDialog, mayAddLogins } from './login_fields'
 import { MEDIUM_NAMES, OWN_CONTACTS_PATH, OwnContactDialog, type OwnContacts } from './own_contact_dialog'
+import { RemovalDialog } from './removal_dialog'
 import { TestReceipts } from './test_receipts'
 
-/* `own` is set if the person is the user, who may change only phone numbers and addresses. onEdit() gets no contact for a new one. */
+/* `own` is set if the person is the user, who may change only phone numbers and addresses. onEdit() gets no contact for a new one.
+ * `hasLogin` is undefined if the user may not see logins. */
 function PersonItem({
   person,
+  overview,
+  hasLogin,
   contacts,
   own,
   onEdit
 }: {
   person: Person
+  overview: OnCallOverview
+  hasLogin: boolean | undefined
   contacts: Receiver[]
   own: OwnContacts | undefined
   onEdit: (contact?: ContactRef) => void
@@ -37,12 +41,11 @@ function PersonItem({
   const [runAction, error] = useAction()
   const testContacts = async () =>
     setTestResults((await request<Responses['testPerson']>('POST', buildPath('oncall', 'test', person.id), {})).contacts)
-  const remove = async () => {
-    const lost = await describeLostPages({ people: { [person.id]: null } })
-    if (!(await confirmAction(`Delete ${person.id}`, `The contacts of this person are deleted too.${lost}`))) return
-    await changeReceiversAndCleanUp(() => deleteResource(buildPath('oncall', 'people', person.id)))
-    showMessage(`${person.id} is deleted.`)
-  }
+  const [dialog, setDialog] = useState<'absence' | 'login' | 'removal' | { coverOf: string }>()
+  const closeDialog = () => setDialog(undefined)
+  const absences = (overview.absences ?? []).filter((absence) => absence.person === person.id)
+  const predecessors = (overview.successions ?? []).filter(({ successor }) => successor === person.id).map(({ id }) => id)
+  const others = overview.people.map(({ id }) => id).filter((id) => id !== person.id)
   return (
     <li class="section list-item" aria-label={person.id}>
       <b>
@@ -80,6 +83,13 @@ function PersonItem({
         {own && testResults && testResults.length < person.contacts.length && (
           <p class="muted">Testing programs, webhooks and paging services needs the permission api.</p>
         )}
+        {hasLogin && <p class="muted">Has a login.</p>}
+        {predecessors.length > 0 && <p class="muted">Also gets the pages for {predecessors.join(', ')}.</p>}
+        {absences
+          .toSorted((a, b) => Date.parse(a.from) - Date.parse(b.from))
+          .map((absence) => (
+            <AbsenceLine key={absence.id} absence={absence} onCover={() => setDialog({ coverOf: absence.id })} />
+          ))}
         {person.problems?.map((text) => (
           <p key={text} class="error-text">
             {text}
@@ -87,18 +97,21 @@ function PersonItem({
         ))}
         <ErrorBanner error={error} />
       </div>
-      {mayChange() && (
+      {mayRespond() && (
         <span class="group">
-          <Button label={`Test ${person.id}’s contacts`} onClick={() => runAction(testContacts)} />
-          <Button label={`Delete ${person.id}…`} onClick={() => runAction(remove)} />
+          {(own || mayChange()) && (
+            <Button label={own ? 'Test my contacts' : `Test ${person.id}’s contacts`} onClick={() => runAction(testContacts)} />
+          )}
+          {own && <Button label="New contact…" onClick={() => onEdit()} />}
+          <Button label={`Absence of ${person.id}…`} onClick={() => setDialog('absence')} />
+          {hasLogin === false && <Button label={`Login for ${person.id}…`} onClick={() => setDialog('login')} />}
+          {mayChange() && <Button label={`Delete ${person.id}…`} onClick={() => setDialog('removal')} />}
         </span>
       )}
-      {own && (
-        <span class="group">
-          <Button label="Test my contacts" onClick={() => runAction(testContacts)} />
-          <Button label="New contact…" onClick={() => onEdit()} />
-        </span>
-      )}
+      {dialog === 'absence' && <AbsenceDialog person={person.id} onSaved={(coverOf) => setDialog({ coverOf })} onClose={closeDialog} />}
+      {typeof dialog === 'object' && <CoverDialog absence={dialog.coverOf} person={person.id} overview={overview} onClose={closeDialog} />}
+      {dialog === 'login' && <LoginDialog person={person.id} onClose={closeDialog} />}
+      {dialog === 'removal' && <RemovalDialog person={person.id} others={others.sort()} onClose={closeDialog} />}
     </li>
   )
 }
@@ -108,6 +121,7 @@ export function PeopleSection({ overview }: { overview: OnCallOverview }) {
   const [dialog, setDialog] = useState<{ contact?: ContactRef | undefined; own?: OwnContacts | undefined }>()
   const ownContacts = useResponse<OwnContacts>(mayChange() ? '' : OWN_CONTACTS_PATH, '', 10_000).value
   const getOwn = ({ id }: Person) => (id === ownContacts?.person ? ownContacts : undefined)
+  const users = useResponse<Responses['listUsers']>(mayAddLogins() ? '/users?limit=100000' : '').value?.users
   const contacts = useReceivers().filter((receiver) => !receiver.topic)
   return (
     <section class="card" aria-label="People">
@@ -119,6 +133,8 @@ export function PeopleSection({ overview }: { overview: OnCallOverview }) {
             <PersonItem
               key={person.id}
               person={person}
+              overview={overview}
+              hasLogin={users?.some(({ name }) => name === person.id)}
               contacts={contacts}
               own={getOwn(person)}
               onEdit={(contact) => setDialog({ contact, own: getOwn(person) })}

@@ -7,7 +7,7 @@ import type { OnCallOverview, Responses, Schedule } from '../api/types'
 import { useAction } from '../api/use_action'
 import { Button } from '../components/button'
 import { FieldError, getFieldName } from '../components/field_errors'
-import { type Choice, FormDialog, PresetField, SelectField, TextField } from '../components/form'
+import { CheckboxField, type Choice, FormDialog, PresetField, SelectField, TextField } from '../components/form'
 import { confirmAction } from '../components/prompt'
 import { showMessage } from '../components/toast'
 import { assertValid } from '../components/validation'
@@ -164,6 +164,7 @@ export function ScheduleDialog({
   }
   const draft: ScheduleDraft = { ...(existing ? stored.value : newScheduleDefaults), ...editedValues }
   const steps = draft.steps ?? DEFAULT_STEPS
+  const announce = draft.announce as Options | undefined
   const scheduleFields = {
     row: draft,
     position: 1,
@@ -244,6 +245,13 @@ export function ScheduleDialog({
           <ShiftWeeks shifts={preview.shifts} zone={zone} weekCount={4} />
         </section>
       )}
+      <CheckboxField
+        name="announce"
+        label="Tell people when their shift begins"
+        help="with a message, not a call."
+        value={!!announce?.people}
+        onChange={(people) => scheduleFields.update({ announce: { ...announce, people } })}
+      />
       <Collapsible title="Calendar" open={!!stored.value?.calendar}>
         <TextField
           {...getFieldProps(scheduleFields, 'calendar')}

@@ -1,10 +1,10 @@
 /* A calendar of a schedule's shifts, with one horizontal strip for each week. A click on a shift covers or swaps it. */
 
-import { useState } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
 import { API_PATH } from '../api/client'
 import { mayRespond } from '../api/session'
 import type { Responses, Shift } from '../api/types'
-import { useResponse } from '../api/use_response'
+import { refetch, useResponse } from '../api/use_response'
 import { Avatar, getPersonColour } from '../components/avatar'
 import { ErrorBanner } from '../components/banners'
 import { Button } from '../components/button'
@@ -92,15 +92,17 @@ export function ShiftWeeks(props: {
   )
 }
 
-/* `people` has the IDs of all people. */
-export function ShiftCalendar({ schedule, zone, people }: { schedule: string; zone: TimeZone; people: string[] }) {
+/* `people` has the IDs of all people. The shifts are fetched again when `revision` changes, so that they agree with the card. */
+export function ShiftCalendar(props: { schedule: string; zone: TimeZone; people: string[]; revision: string }) {
+  const { schedule, zone, people } = props
   const [page, setPage] = useState(0)
   const [clicked, setClicked] = useState<Shift>()
   const isChangeable = mayRespond() && people.length > 0
   const firstMonday = getStartOfWeek(zone.toWallTime(now())) + page * WEEKS_PER_PAGE * WEEK
   const toIsoTime = (wall: number) => new Date(zone.toInstant(wall)).toISOString()
   const range = new URLSearchParams({ from: toIsoTime(firstMonday), to: toIsoTime(firstMonday + WEEKS_PER_PAGE * WEEK) })
-  const { value, error } = useResponse<Responses['listShifts']>(`/oncall${buildPath('schedules', schedule, 'shifts')}?${range}`)
+  const { value, error } = useResponse<Responses['listShifts']>(`/oncall${buildPath('schedules', schedule, 'shifts')}?${range}`, 'shifts')
+  useEffect(() => refetch('shifts'), [props.revision])
   return (
     <div class="section">
       <ErrorBanner error={error} />

@@ -1,10 +1,11 @@
 /* The dialog in which a shift is covered by somebody else, or swapped with another shift. Both are done with overrides. */
 
 import { useState } from 'preact/hooks'
-import { deleteResource, request } from '../api/client'
+import { deleteResource, ignoreNotFound, request } from '../api/client'
 import { currentUser } from '../api/session'
-import type { Responses, Shift } from '../api/types'
+import type { Responses, Schemas, Shift } from '../api/types'
 import { useAction } from '../api/use_action'
+import { refetch } from '../api/use_response'
 import { Button } from '../components/button'
 import { CheckboxField, type Choice, FormDialog, LabelledControl, SelectField, useFetchOnce } from '../components/form'
 import { showMessage } from '../components/toast'
@@ -22,16 +23,34 @@ interface Override {
   away?: string | undefined
 }
 
+/* Returns `summary` followed by sentences about who was told of a change. */
+export function describeChange(summary: string, told: Schemas['ShiftChange']['told'] = []): string {
+  const listNames = (wasTold: boolean) =>
+    formatList([...new Set(told.filter(({ contact }) => !!contact === wasTold).map(({ person }) => person))])
+  const sentences = [summary, listNames(true) && `Told ${listNames(true)}.`, listNames(false) && `Could not tell ${listNames(false)}.`]
+  return sentences.filter(Boolean).join(' ')
+}
+
+/* Deletes the overrides, and shows a message that begins with `summary`. */
+export async function endOverrides(ids: string[], tell: boolean, summary: string): Promise<void> {
+  const told = []
+  for (const id of ids) {
+    const path = `${buildPath('oncall', 'overrides', id)}?tell=${tell}`
+    const change = await request<Schemas['ShiftChange'] | ''>('DELETE', path).catch(ignoreNotFound)
+    if (typeof change === 'object') told.push(...(change.told ?? []))
+  }
+  showMessage(describeChange(summary, told))
+}
+
 /* Stores the overrides, and shows a message with an Undo. `summary` is its first sentence. */
 export async function changeShifts(schedule: string, overrides: Override[], tell: boolean, summary: string): Promise<void> {
-  const { ids, told = [] } = await request<Responses['changeShifts']>('POST', '/oncall/shift-changes', { schedule, overrides, tell })
-  const listNames = (wasTold: boolean) => formatList(told.filter(({ contact }) => !!contact === wasTold).map(({ person }) => person))
-  const sentences = [summary, listNames(true) && `Told ${listNames(true)}.`, listNames(false) && `Could not tell ${listNames(false)}.`]
+  const { ids, told } = await request<Responses['changeShifts']>('POST', '/oncall/shift-changes', { schedule, overrides, tell })
   const undo = async () => {
-    for (const id of ids) await deleteResource(buildPath('oncall', 'overrides', id))
-    if (listNames(true)) showMessage(`The change is undone. Please let ${listNames(true)} know.`)
+    for (const id of ids.filter((_, i) => overrides[i]?.away)) await deleteResource(buildPath('oncall', 'absences', id))
+    await endOverrides(ids, tell, 'The change is undone.')
+    refetch()
   }
-  showMessage(sentences.filter(Boolean).join(' '), undo)
+  showMessage(describeChange(summary, told), undo)
 }
 
 /* Fetches the shifts from now on around the clicked part of one, and finds that whole shift among them. */
@@ -60,7 +79,7 @@ const describeRange = (shift: Shift, zone: TimeZone): string => {
   return `${hasBegun(shift) ? 'now' : format(shift.from)} to ${format(shift.to)}`
 }
 
-const TimeField = (props: {
+export const TimeField = (props: {
   name: string
   label: string
   help?: string
@@ -96,7 +115,7 @@ export function ShiftDialog(props: { schedule: string; zone: TimeZone; clicked: 
 
   const holder = shift.people.length === 1 ? shift.people[0] : undefined
   const user = currentUser.value?.name
-  const substitutes = props.people.filter((id) => id.toLowerCase() !== holder?.toLowerCase())
+  const substitutes = props.people.filter((id) => ![holder, ...(shift.away ?? [])].some((name) => id.toLowerCase() === name?.toLowerCase()))
   const offers = others.filter((other) => holder && other.people.length === 1 && other.people[0] !== holder).slice(0, MAX_OFFERS)
   // The rest of a running shift is rarely a fair trade, and would put somebody on call at once. So it is never preselected before another.
   const upcoming = offers.filter((offer) => !hasBegun(offer))
@@ -118,7 +137,13 @@ export function ShiftDialog(props: { schedule: string; zone: TimeZone; clicked: 
   }
   return (
     <FormDialog
-      title={shift.people.length ? `Shift of ${formatList(shift.people)}` : 'Nobody is on call'}
+      title={
+        shift.people.length
+          ? `Shift of ${formatList(shift.people)}`
+          : shift.away
+            ? `Open shift of ${formatList(shift.away)}`
+            : 'Nobody is on call'
+      }
       isReady={!!loadedShift}
       onSubmit={() => runAction(save)}
       onClose={onClose}
@@ -172,7 +197,7 @@ export function ShiftDialog(props: { schedule: string; zone: TimeZone; clicked: 
             <CheckboxField
               name="away"
               label={`${holder} is away`}
-              help="and is left out of the step “Everybody”."
+              help="and is not paged by any schedule meanwhile."
               value={!!draft.isAway}
               onChange={(isAway) => update({ isAway })}
             />

@@ -42,6 +42,10 @@ export const formatWallDay = (wallTime: number): string => toUtcString(wallTime)
 export const formatWallTime = (wallTime: number): string =>
   `${toUtcString(wallTime).slice(0, 3)} ${formatWallDay(wallTime)} ${toUtcString(wallTime).slice(17, 22)}`
 
+/* Returns a text such as "Mon 4 Jan 09:00 to Mon 11 Jan 09:00". */
+export const formatRange = (zone: TimeZone, range: { from: string; to: string }): string =>
+  [range.from, range.to].map((time) => formatWallTime(zone.toWallTime(Date.parse(time)))).join(' to ')
+
 /* These two convert between an instant and the value of an input of the type datetime-local. */
 export const toInputValue = (zone: TimeZone, time: string | number): string =>
   new Date(zone.toWallTime(+new Date(time))).toISOString().slice(0, 16)
