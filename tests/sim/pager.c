@@ -1,6 +1,7 @@
 /* Checks the guarantees of docs/guides/oncall.md in random nights. Alerts of eight rules begin, change, flap and end,
  * singly and in storms. Rules are silenced, the shift changes, people acknowledge or sleep, and Twilio fails.
  * Longer nights have small teams that sleep deeply, handovers, edits of contacts, and senders that never close.
+ * In others people are away, or one is removed.
  *
  * The oracle knows these inputs, what each phone has received, what each person has pressed, and whether the server
  * lists a problem. pager_server.h has the server. With KAP_SEEDS=1 the night is printed. */
@@ -22,7 +23,7 @@ enum fault { NO_FAULT, UNAVAILABLE, RATE_LIMITED, UNAUTHORIZED, NO_RECEPTION, FA
 /* What an alert does, or a person or Twilio does about a message, at a later time. */
 struct action {
     int64_t at_ns;
-    enum { RAISE, POST, SILENCE, HAND_OVER, DELETE_CONTACTS, PRESS, NO_ANSWER, UNDELIVERED, COMPLETED } kind;
+    enum { RAISE, POST, SILENCE, HAND_OVER, DELETE_CONTACTS, REMOVE, PRESS, NO_ANSWER, UNDELIVERED, COMPLETED } kind;
     int alert;
     enum kap_level level;
     struct message *message; /* It is owned. */
@@ -73,6 +74,13 @@ struct night {
     int64_t called_ns[PEOPLE];
     /* When an SMS was deleted as the first contact, or 0. */
     int64_t edited_ns;
+    /* Each person is away from the first of these times until the second. */
+    int64_t away_ns[PEOPLE][2];
+    /* When person 0 is removed, or 0. Person 1 is the successor. */
+    int64_t removed_ns;
+    /* Who is on call, and since when. */
+    int on_call;
+    int64_t on_call_ns;
     int ncalls;
     bool is_traced;
 };
@@ -102,9 +110,34 @@ static void plan(struct night *n, struct action action)
 
 /* --- The oracle --- */
 
+static bool is_absent(const struct night *n, int person, int64_t time_ns)
+{
+    return (n->away_ns[person][0] <= time_ns && time_ns < n->away_ns[person][1]) ||
+           (person == 0 && n->removed_ns && n->removed_ns <= time_ns);
+}
+
+static bool is_everybody_absent(const struct night *n, int64_t time_ns)
+{
+    return is_absent(n, 0, time_ns) && is_absent(n, 1, time_ns) && is_absent(n, 2, time_ns);
+}
+
+/* The next person stands in for an absent one. If everybody is away, it is the one whose shift it is. */
 static int get_person_on_call(const struct night *n)
 {
-    return n->now_ns >= n->options.shift_ns;
+    const int planned = n->now_ns >= n->options.shift_ns || (n->removed_ns && n->now_ns >= n->removed_ns);
+    for (int person = planned; person < PEOPLE; person++)
+        if (!is_absent(n, person, n->now_ns))
+            return person;
+    return planned;
+}
+
+/* Fails if the person has been absent, and another one has not, for as long as a call can wait in its queue. */
+static void check_absence(const struct night *n, int person)
+{
+    for (int64_t time_ns = n->now_ns - 90 * KAP_S; time_ns <= n->now_ns; time_ns += TICK_NS)
+        if (!is_absent(n, person, time_ns) || is_everybody_absent(n, time_ns))
+            return;
+    fail_msg("person %d is paged while absent, although another one is there", person);
 }
 
 static bool is_silenced(const struct night *n, int alert)
@@ -132,7 +165,7 @@ static void note_sent(struct night *n, const struct message *m)
             alert->is_ringing = m->is_call && m->levels[a] == KAP_LEVEL_CRITICAL;
             alert->missed_ns = 0;
         }
-        if (m->is_call && n->now_ns < n->options.shift_ns && alert->is_acknowledged &&
+        if (m->is_call && get_person_on_call(n) == 0 && !n->on_call_ns && alert->is_acknowledged &&
             server_get_ack_time(n->server, a))
             fail_msg("somebody is called about the acknowledged alert %d", a);
     }
@@ -231,10 +264,11 @@ static void check_owed_alert(struct night *n, int a)
         fail_msg("the person on call is not tried again for the alert %d after a temporary failure", a);
 }
 
-/* Returns the schedule's longest pause. In a team of one, the step `next` has nobody. */
+/* Returns the schedule's longest pause. In a team of one, also because of absences, the step `next` has nobody. */
 static int64_t get_longest_pause(const struct night *n)
 {
-    return KAP_MAX(n->options.step_ns * (n->options.team == 1 ? 2 : 1), n->options.repeat_ns);
+    const bool may_lack_next = n->options.team == 1 || n->options.has_real_schedule;
+    return KAP_MAX(n->options.step_ns * (may_lack_next ? 2 : 1), n->options.repeat_ns);
 }
 
 /* Checks that an alert which needs an answer keeps paging, or that a problem says why it does not. */
@@ -253,7 +287,7 @@ static void check_next_page(struct night *n, int a)
 static void check_second_call(struct night *n, int a)
 {
     const int64_t missed_ns = n->alerts[a].missed_ns;
-    const bool has_shift_changed = missed_ns - KAP_MINUTE < n->options.shift_ns && n->options.shift_ns <= n->now_ns;
+    const bool has_shift_changed = missed_ns - KAP_MINUTE < n->on_call_ns;
     if (missed_ns && n->fault == NO_FAULT && !has_shift_changed && n->now_ns - missed_ns > KAP_MINUTE + 90 * KAP_S)
         fail_msg("the person on call is not called again for the alert %d after a call without the key", a);
 }
@@ -261,6 +295,9 @@ static void check_second_call(struct night *n, int a)
 static void check_alerts(struct night *n)
 {
     const int person = get_person_on_call(n);
+    if (person != n->on_call)
+        n->on_call_ns = n->now_ns;
+    n->on_call = person;
     for (int a = 0; a < ALERTS; a++) {
         struct alert *alert = &n->alerts[a];
         const bool is_unanswered = needs_answer(n, a);
@@ -278,7 +315,7 @@ static void check_alerts(struct night *n)
             alert->owed_ns = 0;
             continue;
         }
-        if (!alert->owed_ns || (person == 1 && alert->owed_ns < n->options.shift_ns))
+        if (!alert->owed_ns || alert->owed_ns < n->on_call_ns)
             alert->owed_ns = n->now_ns;
         check_owed_alert(n, a);
     }
@@ -306,6 +343,7 @@ static int receive_request(void *ctx, const struct message *m)
         n->called_ns[m->person] = n->now_ns;
         n->ncalls++;
     }
+    check_absence(n, m->person);
     note_sent(n, m);
     if (fault == NO_RECEPTION) {
         plan_response(n, m, UNDELIVERED, KAP_S);
@@ -352,6 +390,9 @@ static void perform(struct night *n, struct action a)
         for (int alert = 0; alert < ALERTS; alert++) /* The manual promises no repetition of a call in progress. */
             n->alerts[alert].is_ringing = false;
         server_delete_first_contacts(n->server);
+    } else if (a.kind == REMOVE) {
+        TRACE(n, "person %d is removed", 0);
+        server_remove_person(n->server, 0, 1);
     } else if (a.kind == SILENCE) {
         const int seconds = 10 + draw(n, 200);
         TRACE(n, "rule %d is silenced for %d s", get_rule(a.alert), seconds);
@@ -404,6 +445,9 @@ static void play(struct night *n)
           (long long)((n->options.shift_ns - START_NS) / KAP_S), n->are_attentive);
     TRACE(n, "team of %d, repeat after %d s", n->options.team, (int)(n->options.repeat_ns / KAP_S));
     n->server = server_new(&n->options);
+    for (int person = 0; person < PEOPLE; person++)
+        if (n->away_ns[person][1])
+            server_add_absence(n->server, person, n->away_ns[person][0], n->away_ns[person][1]);
     for (; n->now_ns < n->end_ns; n->now_ns += TICK_NS) {
         for (; n->nactions && n->actions[n->nactions - 1].at_ns <= n->now_ns; n->now_ns += KAP_US)
             perform(n, n->actions[--n->nactions]);
@@ -496,6 +540,38 @@ static void play_long_night(struct kap_random *random)
     play(&n);
 }
 
+/* Each person may be away for the whole night, or from some time on, or until then. */
+static void play_night_with_absences(struct kap_random *random)
+{
+    struct night n;
+    init_night(&n, random);
+    n.end_ns = START_NS + LONG_NIGHT_NS;
+    n.are_attentive = false;
+    n.messages_per_answer = draw(&n, 2) ? 4 : 40;
+    n.options.has_real_schedule = true;
+    n.options.repeat_ns = 5 * KAP_MINUTE;
+    for (int person = 0; person < PEOPLE; person++) {
+        const int64_t times_ns[] = { START_NS - KAP_HOUR, START_NS + draw_time(&n, LONG_NIGHT_NS),
+                                     n.end_ns + KAP_HOUR };
+        if (draw(&n, 3) == 0)
+            continue;
+        const int first = draw(&n, 2);
+        n.away_ns[person][0] = times_ns[first];
+        n.away_ns[person][1] = times_ns[first ? 2 : 1 + draw(&n, 2)];
+        TRACE(&n, "person %d is away from %d to %d", person, (int)((n.away_ns[person][0] - START_NS) / KAP_S),
+              (int)((n.away_ns[person][1] - START_NS) / KAP_S));
+    }
+    if (draw(&n, 3) == 0) {
+        n.removed_ns = START_NS + draw_time(&n, LONG_NIGHT_NS);
+        plan(&n, (struct action){ n.removed_ns, REMOVE });
+    }
+    for (int rule = draw(&n, 4); rule >= 0; rule--) {
+        const int64_t at_ns = START_NS + draw_time(&n, LONG_NIGHT_NS * 2 / 3);
+        plan_alert(&n, rule * HOSTS, KAP_LEVEL_CRITICAL, at_ns, 1, LONG_NIGHT_NS);
+    }
+    play(&n);
+}
+
 /* The second contact's call often waits for `call-interval` at the moment of the deletion. */
 static void play_deletion_of_contacts(struct kap_random *random)
 {
@@ -578,6 +654,11 @@ TEST(a_missed_call_is_repeated_after_the_deletion_of_another_contact)
 TEST(random_long_nights_keep_paging_until_a_person_answers)
 {
     for_seeds(60, play_long_night);
+}
+
+TEST(random_absences_and_removals_lose_no_page_and_let_the_absent_sleep)
+{
+    for_seeds(30, play_night_with_absences);
 }
 
 TEST(the_waiting_call_of_a_deleted_contact_holds_no_other_one_back)

@@ -6,7 +6,9 @@
 #include "alerts/state/events/posted_event.h"
 #include "api/v1/health/problem_checks.h"
 #include "base/memory/mem.h"
+#include "base/encoding/json_member.h"
 #include "base/time/duration.h"
+#include "oncall/successions.h"
 
 #include <setjmp.h>
 #include <cmocka.h>
@@ -26,6 +28,9 @@ struct server {
     struct kap_silences *silences;
     struct kap_dispatch *dispatch;
     void *twilio_config;
+    /* With `has_real_schedule`, these two replace `contacts` and the functions that stand in for the schedule. */
+    struct kap_definitions *definitions;
+    struct kap_oncall *oncall;
     struct kap_handler *contacts[PEOPLE][2];
     size_t ncontacts;
     /* The `after` of the first contact, and the number of changes of the contacts. */
@@ -376,6 +381,66 @@ void server_delete_first_contacts(struct server *s)
     s->revision++;
 }
 
+/* --- The real schedule --- */
+
+/* Takes over the reference to the definition. */
+static void define_on_call(struct server *s, enum kap_oncall_kind kind, json_t *definition)
+{
+    struct kap_error err;
+    if (kap_oncall_put(s->oncall, kind, definition, KAP_HOST_FULL_ACCESS, NULL, &err) != KAP_OK)
+        fail_msg("%s", err.msg);
+    json_decref(definition);
+}
+
+static json_t *make_contact(size_t person, bool is_call, const char *after)
+{
+    return json_pack("{s:s, s:s, s:{s:o, s:b}}", "kind", "twilio", "after", after, "options", "to",
+                     json_sprintf("+1202555011%zu", person), "call", is_call);
+}
+
+static json_t *make_step(const char *notify, int64_t after_ns)
+{
+    return json_pack("{s:s, s:o}", "notify", notify, "after", json_sprintf("%ds", (int)(after_ns / KAP_S)));
+}
+
+static void start_real_schedule(struct server *s)
+{
+    const enum contacts kinds = s->options.contacts;
+    s->definitions = kap_definitions_memory_new();
+    assert_int_equal(
+        kap_oncall_new(&(struct kap_oncall_options){ s->options.clock, s->definitions, s->topics }, &s->oncall, NULL),
+        KAP_OK);
+    for (size_t i = 0; i < PEOPLE; i++) {
+        json_t *contacts = json_pack("[o]", make_contact(i, kinds == ONLY_CALL || kinds == TWO_CALLS, "0s"));
+        if (kinds == SMS_THEN_CALL || kinds == TWO_CALLS)
+            json_array_append_new(contacts, make_contact(i, true, "2m"));
+        define_on_call(s, KAP_ONCALL_PERSON, json_pack("{s:s, s:o}", "id", names[i], "contacts", contacts));
+    }
+    /* The nights begin on Friday, 4 October 2024. */
+    json_t *rotation = json_pack("{s:[sss], s:s, s:s}", "people", names[0], names[1], names[2], "change", "mon 09:00",
+                                 "from", "2024-09-30");
+    json_t *steps = json_pack("[ooo]", make_step("on-call", 0), make_step("next", s->options.step_ns),
+                              make_step("everybody", 2 * s->options.step_ns));
+    define_on_call(s, KAP_ONCALL_SCHEDULE,
+                   json_pack("{s:s, s:[o], s:o, s:o}", "id", "team", "rotations", rotation, "steps", steps, "repeat",
+                             json_sprintf("%ds", (int)(s->options.repeat_ns / KAP_S))));
+}
+
+void server_add_absence(struct server *s, int person, int64_t from_ns, int64_t to_ns)
+{
+    json_t *absence = json_pack("{s:s}", "person", names[person]);
+    kap_json_set_time(absence, "from", from_ns);
+    kap_json_set_time(absence, "to", to_ns);
+    define_on_call(s, KAP_ONCALL_ABSENCE, absence);
+}
+
+void server_remove_person(struct server *s, int person, int successor)
+{
+    assert_int_equal(kap_oncall_pass_duties(s->oncall, kap_str(names[person]), kap_str(names[successor]), NULL),
+                     KAP_OK);
+    assert_int_equal(kap_oncall_drop(s->oncall, KAP_ONCALL_PERSON, kap_str(names[person]), NULL), KAP_OK);
+}
+
 /* --- Starting, running and stopping --- */
 
 /* Returns an enabled [twilio] section with the default `call-interval`. */
@@ -456,6 +521,8 @@ struct server *server_new(const struct server_options *options)
     add_contact(s, options->contacts == ONLY_CALL || options->contacts == TWO_CALLS);
     if (options->contacts == SMS_THEN_CALL || options->contacts == TWO_CALLS)
         add_contact(s, true);
+    if (options->has_real_schedule)
+        start_real_schedule(s);
     for (int rule = 0; rule < RULES; rule++)
         add_rule(s, rule);
     s->dispatch = kap_dispatch_new(&(struct kap_dispatch_options){ .topics = s->topics,
@@ -478,6 +545,10 @@ void server_free(struct server *s)
     for (int alert = 0; alert < ALERTS; alert++)
         while (s->outbox[alert])
             remove_pending(&s->outbox[alert]);
+    kap_oncall_stop(s->oncall);
+    kap_oncall_free(s->oncall);
+    if (s->definitions)
+        kap_definitions_memory_free(s->definitions);
     kap_topics_free(s->topics);
     kap_silences_free(s->silences);
     delete_contacts(s);

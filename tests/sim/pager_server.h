@@ -56,6 +56,9 @@ struct server_options {
     bool repeats_first_step;
     /* Person 0 is on call until this time, and then person 1. */
     int64_t shift_ns;
+    /* The real module `oncall` resolves the steps, for a weekly rotation of all people that begins with person 0. Only
+     * absences and removals then change who is on call. */
+    bool has_real_schedule;
     /* Returns Twilio's HTTP status for the request. The message is borrowed. */
     int (*on_request)(void *ctx, const struct message *m);
     void *ctx;
@@ -71,6 +74,9 @@ void server_post(struct server *s, int alert);
 void server_hand_over(struct server *s, int alert, int person);
 /* Deletes the first contact of each person, who must have two. The other one keeps its `after`. */
 void server_delete_first_contacts(struct server *s);
+/* These two need `has_real_schedule`. */
+void server_add_absence(struct server *s, int person, int64_t from_ns, int64_t to_ns);
+void server_remove_person(struct server *s, int person, int successor);
 void server_silence(struct server *s, int rule, int seconds);
 /* Presses 1 in a call, or follows the link of an SMS. */
 void server_acknowledge(struct server *s, const struct message *m);
