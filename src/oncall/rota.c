@@ -70,13 +70,21 @@ static bool covers_time(const struct kap_duty *duty, int64_t time_ns)
     return duty->from_ns <= time_ns && time_ns < duty->to_ns;
 }
 
-/* Stores in `ret` the people of the duties that cover `time_ns`, and returns their number. */
+/* Stores in `ret` the people of the duties that cover `time_ns` and have the highest priority, and returns their
+ * number. */
 static size_t find_people_on_duty(struct kap_duties d, int64_t time_ns, struct kap_str *ret)
 {
+    int highest = KAP_DUTY_GUESSED;
     size_t n = 0;
-    for (size_t i = 0; i < d.n && n < KAP_ON_CALL_PEOPLE; i++)
-        if (covers_time(&d.v[i], time_ns))
+    for (size_t i = 0; i < d.n; i++) {
+        if (!covers_time(&d.v[i], time_ns) || d.v[i].priority < highest)
+            continue;
+        if (d.v[i].priority > highest)
+            n = 0;
+        highest = d.v[i].priority;
+        if (n < KAP_ON_CALL_PEOPLE)
             ret[n++] = d.v[i].person;
+    }
     return n;
 }
 

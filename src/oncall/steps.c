@@ -28,31 +28,23 @@ static bool are_same_people(const struct kap_str *a, size_t na, const struct kap
     return same;
 }
 
-/* A search for the first shift after `time_ns` that has people, who are not exactly those of a list in `excluded`. */
-struct shift_search {
-    int64_t time_ns;
-    struct kap_people excluded[2];
-    /* People who are away at `time_ns` do not count. */
-    bool wants_present;
-};
-
-/* Stores the people and the start of the wanted shift, and returns their number, or 0 if there is no such shift. */
-static size_t search_shifts(const struct plan *p, struct kap_duties overrides, const struct shift_search *search,
-                            int64_t *ret_from_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
+/* Stores the people of the first shift after `time_ns` who are not away at `time_ns`, and returns their number, or 0 if
+ * there are none. It skips a shift in which these are exactly the people of a list in `excluded`. */
+static size_t find_next_present(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
+                                const struct kap_people excluded[2], struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
     const struct kap_duties calendar = oncall_get_calendar_duties(p);
-    for (int64_t at_ns = search->time_ns;;) {
+    for (int64_t at_ns = time_ns;;) {
         at_ns = kap_schedule_next_change(p->schedule, calendar, overrides, at_ns);
-        if (at_ns >= search->time_ns + SEARCH_AHEAD_NS)
+        if (at_ns >= time_ns + SEARCH_AHEAD_NS)
             return 0;
         const size_t nall = kap_schedule_at(p->schedule, calendar, overrides, at_ns, ret);
         size_t n = 0;
         for (size_t i = 0; i < nall; i++)
-            if (!search->wants_present || !kap_schedule_is_away(overrides, ret[i], search->time_ns))
+            if (!kap_schedule_is_away(overrides, ret[i], time_ns))
                 ret[n++] = ret[i];
-        *ret_from_ns = at_ns;
-        if (n && !are_same_people(search->excluded[0].v, search->excluded[0].n, ret, n) &&
-            !are_same_people(search->excluded[1].v, search->excluded[1].n, ret, n))
+        if (n && !are_same_people(excluded[0].v, excluded[0].n, ret, n) &&
+            !are_same_people(excluded[1].v, excluded[1].n, ret, n))
             return n;
     }
 }
@@ -60,11 +52,11 @@ static size_t search_shifts(const struct plan *p, struct kap_duties overrides, c
 size_t oncall_find_on_call(const struct plan *p, struct kap_duties overrides, int64_t time_ns,
                            struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
+    static const struct kap_people nobody[2];
     struct kap_shift shift;
-    int64_t from_ns;
     kap_schedule_fill_shift(p->schedule, oncall_get_calendar_duties(p), overrides, time_ns, &shift);
     if (shift.n == 0 && shift.naway)
-        return search_shifts(p, overrides, &(struct shift_search){ time_ns, .wants_present = true }, &from_ns, ret);
+        return find_next_present(p, overrides, time_ns, nobody, ret);
     memcpy(ret, shift.people, shift.n * sizeof *ret);
     return shift.n;
 }
@@ -73,8 +65,15 @@ size_t oncall_find_next_on_call(const struct plan *p, struct kap_duties override
                                 int64_t *ret_from_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
     struct kap_str now[KAP_ON_CALL_PEOPLE];
-    const size_t n = kap_schedule_at(p->schedule, oncall_get_calendar_duties(p), overrides, time_ns, now);
-    return search_shifts(p, overrides, &(struct shift_search){ time_ns, { { now, n } } }, ret_from_ns, ret);
+    const size_t n = oncall_find_on_call(p, overrides, time_ns, now);
+    for (*ret_from_ns = time_ns;;) {
+        *ret_from_ns = kap_schedule_next_change(p->schedule, oncall_get_calendar_duties(p), overrides, *ret_from_ns);
+        if (*ret_from_ns >= time_ns + SEARCH_AHEAD_NS)
+            return 0;
+        const size_t next = oncall_find_on_call(p, overrides, *ret_from_ns, ret);
+        if (next && !are_same_people(now, n, ret, next))
+            return next;
+    }
 }
 
 /* Finds the people for a step that notifies "next". It also skips the people whom an override replaces at `time_ns`,
@@ -86,9 +85,7 @@ static size_t find_next_available(const struct plan *p, struct kap_duties overri
     const size_t n = oncall_find_on_call(p, overrides, time_ns, now);
     const size_t nreplaced = kap_schedule_at(p->schedule, oncall_get_calendar_duties(p), (struct kap_duties){ 0 },
                                              time_ns, replaced);
-    const struct shift_search search = { time_ns, { { now, n }, { replaced, nreplaced } }, .wants_present = true };
-    int64_t from_ns;
-    return search_shifts(p, overrides, &search, &from_ns, ret);
+    return find_next_present(p, overrides, time_ns, (struct kap_people[]){ { now, n }, { replaced, nreplaced } }, ret);
 }
 
 static void each_person_in(struct kap_people people, void (*fn)(void *ctx, struct kap_str person), void *ctx)

@@ -4,6 +4,7 @@
 
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "base/time/gotime.h"
 #include "oncall/impl.h"
 #include "oncall/read.h"
 
@@ -150,12 +151,14 @@ static enum kap_status hand_over_schedule(const struct removal *r, struct kap_st
     return has_changed ? oncall_store_definition(r->o, KAP_ONCALL_SCHEDULE, id, schedule, err) : KAP_OK;
 }
 
-/* The override keeps its ID and creation time, and so its precedence. If it has covered an absence of the successor,
- * that shift is open again. */
+/* An override that has ended stays as it is. Any other keeps its ID and creation time, and so its precedence. If it has
+ * covered an absence of the successor, that shift is open again. */
 static enum kap_status hand_over_override(const struct removal *r, struct kap_str id, struct kap_error *err)
 {
     json_auto_t *override = kap_oncall_get(r->o, KAP_ONCALL_OVERRIDE, id);
-    if (!is_removed(r, json_object_get(override, "person")))
+    int64_t to_ns = 0;
+    (void)kap_time_parse_rfc3339(kap_json_get_str(override, "to"), &to_ns, NULL);
+    if (to_ns <= kap_clock_wall(r->o->opts.clock) || !is_removed(r, json_object_get(override, "person")))
         return KAP_OK;
     if (kap_str_is_nocase(kap_json_get_str(override, "away"), r->successor.p))
         return kap_oncall_drop(r->o, KAP_ONCALL_OVERRIDE, id, err);

@@ -131,9 +131,16 @@ static int get_person_on_call(const struct night *n)
     return planned;
 }
 
-/* Fails if the person has been absent, and another one has not, for as long as a call can wait in its queue. */
-static void check_absence(const struct night *n, int person)
+/* Fails if the person has been absent, and another one has not, for as long as a call can wait in its queue. Whoever
+ * was paged before an absence still learns that the level has fallen. */
+static void check_absence(const struct night *n, const struct message *m)
 {
+    const int person = m->person;
+    bool is_page = false;
+    for (int a = 0; a < ALERTS; a++)
+        is_page |= m->levels[a] != KAP_LEVEL_OK && m->levels[a] >= n->alerts[a].received[person];
+    if (!is_page)
+        return;
     for (int64_t time_ns = n->now_ns - 90 * KAP_S; time_ns <= n->now_ns; time_ns += TICK_NS)
         if (!is_absent(n, person, time_ns) || is_everybody_absent(n, time_ns))
             return;
@@ -343,7 +350,7 @@ static int receive_request(void *ctx, const struct message *m)
         n->called_ns[m->person] = n->now_ns;
         n->ncalls++;
     }
-    check_absence(n, m->person);
+    check_absence(n, m);
     note_sent(n, m);
     if (fault == NO_RECEPTION) {
         plan_response(n, m, UNDELIVERED, KAP_S);

@@ -91,6 +91,7 @@ class Absences(Team):
         self.define_schedule('fixed', ['eva'], steps=[{'notify': ['ben']}])
         ben = self.mark_away('ben', -1, 13)
         self.assertEqual([self.list_steps(s) for s in ('db', 'web', 'fixed')], [[['ann'], ['eva'], ['ann', 'eva']], [[], ['ann']], [['eva']]])
+        self.assertEqual([(s['next'], s['until']) for s in self.server.get('/oncall')['schedules'] if s['id'] == 'db'], [(['eva'], in_days(5))])
         self.run_client(f'oncall delete absence {ben}')
         self.mark_away('ann', -1, 2)
         self.assertEqual(self.list_steps(), [['ben'], ['eva'], ['ben', 'eva']])

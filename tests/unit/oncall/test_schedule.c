@@ -131,6 +131,23 @@ TEST(the_last_rotation_that_applies_counts)
     kap_schedule_free(s);
 }
 
+TEST(an_absence_yields_only_to_a_later_override_of_its_person)
+{
+    struct kap_schedule *s = schedule_of("{\"id\":\"s\",\"rotations\":[{\"people\":\"Ann\"}]}");
+    const int64_t from_ns = at("2027-01-04T00:00:00Z"), to_ns = at("2027-01-05T00:00:00Z");
+    const struct kap_duty takes = { KAP_STR("ann"), from_ns, to_ns }, covers = { KAP_STR("ben"), from_ns, to_ns };
+    const struct kap_duty away = { KAP_STR("ann"), from_ns, to_ns, .is_away = true };
+    const struct kap_duty namesake = { KAP_STR("ann"), from_ns, to_ns, .is_away = true, .has_namesake = true };
+    const struct kap_duty list[] = { takes, away, takes }, covered[] = { away, covers };
+    assert_string_equal(who_with(s, none, (struct kap_duties){ &away, 1 }, from_ns), "");
+    assert_string_equal(who_with(s, none, (struct kap_duties){ &away, 1 }, to_ns), "Ann");
+    assert_string_equal(who_with(s, none, (struct kap_duties){ &namesake, 1 }, from_ns), "Ann");
+    assert_string_equal(who_with(s, none, (struct kap_duties){ list, 2 }, from_ns), "");
+    assert_string_equal(who_with(s, none, (struct kap_duties){ list, 3 }, from_ns), "ann");
+    assert_true(kap_schedule_is_away((struct kap_duties){ covered, 2 }, KAP_STR("ann"), from_ns));
+    kap_schedule_free(s);
+}
+
 TEST(several_changes_and_hours)
 {
     struct kap_schedule *s = schedule_of("{\"id\":\"s\",\"rotations\":[{\"people\":[\"ann\",\"ben\",\"cho\"],\"from\":"

@@ -20,7 +20,9 @@ function listEffects(removal: Schemas['Removal']): [string, string[]][] {
   const effects: [string, string[]][] = [
     [
       'Schedules, in which the successor takes over',
-      removal.schedules.map(({ id, zone, shifts }) => [id, ...shifts.map((shift) => formatRange(createTimeZone(zone), shift))].join(', '))
+      removal.schedules.flatMap(({ id, zone, shifts }) =>
+        shifts.length ? shifts.map((shift) => `${id}: ${formatRange(createTimeZone(zone), shift)}`) : [id]
+      )
     ],
     ['Heartbeats, which go to the successor', removal.heartbeats],
     ['Pages for removed people, which go to the successor', removal.predecessors],
@@ -50,7 +52,7 @@ export function RemovalDialog({ person, others, onClose }: { person: string; oth
   return (
     <Dialog label={`Delete ${person}`} onClose={onClose} wide>
       <form
-        class="padded prompt"
+        class="padded prompt form-fields"
         onSubmit={(event) => {
           event.preventDefault()
           runAction(remove)
