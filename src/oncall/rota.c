@@ -93,7 +93,7 @@ static const struct kap_duty *find_override(struct kap_duties overrides, int64_t
 {
     for (size_t i = overrides.n; i-- > 0;)
         if (!overrides.v[i].is_away && covers_time(&overrides.v[i], time_ns))
-            return &overrides.v[i];
+            return overrides.v + i;
     return NULL;
 }
 

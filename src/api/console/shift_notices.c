@@ -46,7 +46,7 @@ struct kap_str kap_notices_tell_person(const struct kap_api *api, struct kap_str
     size_t attempts = 0;
     (void)kap_oncall_each_contact(api->oncall, person, note_contact, &ids);
     for (size_t i = 0; i < 2 * ids.n && attempts < ATTEMPTS; i++) {
-        const struct kap_str id = ids.v[i % ids.n];
+        const struct kap_str id = ids.v[i < ids.n ? i : i - ids.n];
         struct kap_handler *h = kap_topics_find_handler(api->topics, KAP_STR(""), id);
         struct kap_error err;
         const bool is_tried = h && (h->match != NULL) == (i >= ids.n) && kap_oncall_takes_notices(h) &&
