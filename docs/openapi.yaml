@@ -3004,6 +3004,23 @@ paths:
                 properties:
                   problems: {type: array, items: {type: string}, description: Handlers that name a schedule which does not exist.}
                   warnings: {type: array, items: {type: string}, description: Critical alerts that have run out of steps without an acknowledgement.}
+                  absences:
+                    type: array
+                    description: Those that have not ended, including the overrides with `away`.
+                    items:
+                      type: object
+                      required: [id, person, from, to, zone, by]
+                      properties:
+                        id: {type: string}
+                        person: {type: string}
+                        from: {type: string, format: date-time}
+                        to: {type: string, format: date-time}
+                        zone: {type: string, description: That of the person's first schedule.}
+                        by: {type: string}
+                  successions:
+                    type: array
+                    description: The removed people whose pages somebody else gets.
+                    items: {type: object, required: [id, successor], properties: {id: {type: string}, successor: {type: string}}}
                   people:
                     type: array
                     items:
@@ -3021,7 +3038,8 @@ paths:
                       properties:
                         id: {type: string}
                         zone: {type: string}
-                        on-call: {type: array, items: {type: string}}
+                        on-call: {type: array, items: {type: string}, description: 'In an open shift, those who stand in.'}
+                        away: {type: array, items: {type: string}, description: Who would be on call now without an absence.}
                         next: {type: array, items: {type: string}}
                         until: {type: string, format: date-time, description: When those in "next" begin.}
                         steps:
@@ -3046,7 +3064,7 @@ paths:
                               from: {type: string, format: date-time}
                               to: {type: string, format: date-time}
                               by: {type: string, description: The user who made it.}
-                              away: {type: string, description: A person whom the step `everybody` leaves out meanwhile.}
+                              away: {type: string, description: 'A person who is away meanwhile, in all schedules.'}
                         problems: {type: array, items: {type: string}, description: 'Of the next 30 days, such as a time without anybody.'}
                         gaps: {type: integer, description: How many of the last problems are times without anybody.}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -3141,7 +3159,7 @@ paths:
                       person: {type: string}
                       from: {type: string, description: 'Default: now.'}
                       to: {type: string}
-                      away: {type: string, description: A person whom the step `everybody` leaves out meanwhile.}
+                      away: {type: string, description: 'A person who is away meanwhile, in all schedules.'}
                 by: {type: string, maxLength: 1024}
                 tell: {type: boolean, description: Send a message to up to 8 people who take over or are replaced.}
       responses:
@@ -3149,20 +3167,7 @@ paths:
           description: The change is stored.
           content:
             application/json:
-              schema:
-                type: object
-                required: [ids, text]
-                properties:
-                  ids: {type: array, items: {type: string}, description: The IDs of the overrides.}
-                  text: {type: string, description: 'Who takes over from whom, and when.'}
-                  told:
-                    type: array
-                    items:
-                      type: object
-                      required: [person, contact]
-                      properties:
-                        person: {type: string}
-                        contact: {type: string, description: 'The contact that has accepted the message, or an empty text.'}
+              schema: {$ref: '#/components/schemas/ShiftChange'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -3274,12 +3279,145 @@ paths:
     delete:
       operationId: deleteOverride
       tags: [on call]
-      summary: Delete an override. `respond_api` is enough.
+      summary: Delete an override. An absence that it has covered stays. `respond_api` is enough.
+      parameters:
+      - {name: tell, in: query, schema: {type: boolean}, description: Send a message to the people concerned.}
+      responses:
+        '200':
+          description: It is deleted, with `tell`.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ShiftChange'}
+        '204': {description: It is deleted.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/oncall/absences:
+    post:
+      operationId: defineAbsence
+      tags: [on call]
+      summary: Mark a person as away in all schedules, for a year at most. `respond_api` is enough.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, description: '`person`, `to`, and `from` unless it begins now.'}
+      responses:
+        '200':
+          description: Its ID.
+          content:
+            application/json:
+              schema: {type: object, required: [id], properties: {id: {type: string}}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/oncall/absences/{id}:
+    parameters:
+    - {name: id, in: path, required: true, schema: {type: string}}
+    delete:
+      operationId: deleteAbsence
+      tags: [on call]
+      summary: Delete an absence. Its covers stay. `respond_api` is enough.
       responses:
         '204': {description: It is deleted.}
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/oncall/absences/{id}/shifts:
+    parameters:
+    - {name: id, in: path, required: true, schema: {type: string}}
+    get:
+      operationId: listOpenShifts
+      tags: [on call]
+      summary: List the coming shifts that an absence leaves without anybody.
+      responses:
+        '200':
+          description: The shifts of all schedules.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [shifts]
+                properties:
+                  shifts:
+                    type: array
+                    items:
+                      type: object
+                      required: [schedule, zone, from, to]
+                      properties:
+                        schedule: {type: string}
+                        zone: {type: string}
+                        from: {type: string, format: date-time}
+                        to: {type: string, format: date-time}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/oncall/covers:
+    post:
+      operationId: coverAbsence
+      tags: [on call]
+      summary: Put a person on call for the shifts that an absence leaves open, at most 100. `respond_api` is enough.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [absence, person]
+              properties:
+                absence: {type: string}
+                person: {type: string}
+                by: {type: string, maxLength: 1024}
+                tell: {type: boolean, description: Send a message to both people.}
+      responses:
+        '200':
+          description: The overrides are stored.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ShiftChange'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/oncall/removals/{person}:
+    parameters:
+    - {name: person, in: path, required: true, schema: {type: string}}
+    get:
+      operationId: showRemoval
+      tags: [on call]
+      summary: List what depends on a person.
+      responses:
+        '200':
+          description: What a removal would change.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Removal'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    post:
+      operationId: removePerson
+      tags: [on call]
+      summary: Remove a person with their logins, tokens and acknowledgements, and pass their duties to a successor.
+      description: Only an admin can remove a person who has a login or tokens.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, properties: {successor: {type: string, description: The ID of another person.}}}
+      responses:
+        '200':
+          description: What the removal has changed.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Removal'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/Conflict'}
   /kapacitor/v1/oncall/{kind}:
     parameters:
     - {name: kind, in: path, required: true, schema: {type: string, enum: [people, schedules, overrides]}}
@@ -3315,7 +3453,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/oncall/{kind}/{id}:
     parameters:
-    - {name: kind, in: path, required: true, schema: {type: string, enum: [people, schedules, overrides]}}
+    - {name: kind, in: path, required: true, schema: {type: string, enum: [people, schedules, overrides, absences, successions]}}
     - {name: id, in: path, required: true, schema: {type: string}, description: 'For a schedule also ID.ics: the previous month, this one and the next three as a calendar.'}
     get:
       operationId: showOnCallDefinition
@@ -3374,6 +3512,7 @@ paths:
                         from: {type: string, format: date-time}
                         to: {type: string, format: date-time}
                         people: {type: array, items: {type: string}, description: 'Empty: nobody is on call.'}
+                        away: {type: array, items: {type: string}, description: Who would be on call without an absence.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -6974,6 +7113,46 @@ components:
               text: {type: string}
               advice: {type: string, description: What to do.}
               members: {type: array, items: {type: string}, description: API addresses of those that report it.}
+    ShiftChange:
+      type: object
+      required: [ids, text]
+      properties:
+        ids: {type: array, items: {type: string}, description: The IDs of the overrides.}
+        text: {type: string, description: 'Who takes over from whom, and when.'}
+        told:
+          type: array
+          items:
+            type: object
+            required: [person, contact]
+            properties:
+              person: {type: string}
+              contact: {type: string, description: 'The contact that has accepted the message, or an empty text.'}
+    Removal:
+      type: object
+      required: [schedules, predecessors, logins, tokens, site-tokens, heartbeats, alerts, alert-count, files, needs-successor, needs-admin]
+      properties:
+        schedules:
+          type: array
+          items:
+            type: object
+            required: [id, zone, shifts]
+            properties:
+              id: {type: string}
+              zone: {type: string}
+              shifts:
+                type: array
+                description: The person's next three shifts within 90 days.
+                items: {type: object, required: [from, to], properties: {from: {type: string, format: date-time}, to: {type: string, format: date-time}}}
+        predecessors: {type: array, items: {type: string}, description: The removed people whose pages the person gets.}
+        logins: {type: array, items: {type: string}, description: 'This and the next two lists are empty, except for admins.'}
+        tokens: {type: array, items: {type: string}}
+        site-tokens: {type: array, items: {type: string}, description: The person has created them. They stay valid.}
+        heartbeats: {type: array, items: {type: string}}
+        alerts: {type: array, items: {type: string}, description: 'The messages of up to 20 open alerts that the person has taken, or that page only this person.'}
+        alert-count: {type: integer}
+        files: {type: array, items: {type: string}, description: The files from which the person and these schedules come.}
+        needs-successor: {type: boolean}
+        needs-admin: {type: boolean}
     WhoIsOnCall:
       type: object
       required: [on-call, next]

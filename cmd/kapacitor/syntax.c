@@ -58,11 +58,16 @@ static const struct kap_syntax responding[] = {
     { "oncall people", "List the people and their contacts.", "", "", NULL, "json" },
     { "oncall override", "Put a person on call for a time.", "-to TIME SCHEDULE PERSON",
       "-to '2030-01-07 09:00' ops ben", NULL, "from to away tell json", "<schedules> <people>" },
+    { "oncall away", "Mark a person as away, and list the shifts that this leaves open.", "-to TIME PERSON",
+      "-from 2030-01-07 -to 14d ann", NULL, "from to json", "<people>" },
+    { "oncall cover", "Put a person on call for the shifts that an absence leaves open.", "ABSENCE-ID PERSON",
+      "-tell 01b8f3a2-5c00-7d1e-9a44-6f2b7c90d1e3 ben", NULL, "tell json", "<absences> <people>" },
     { "oncall test", "Send a test message to each contact of a person.", "PERSON", "ann", NULL, "json", "<people>" },
     { "oncall check", "List the problems of schedules and people.", "", "", NULL, "json",
       .details = "The exit code is 3 if there are any." },
-    { "oncall delete", "Delete a person, a schedule or an override.", "person|schedule|override ID", "person ann",
-      "oncall remove", "force", "person|schedule|override <on-call>" },
+    { "oncall delete", "Delete a person with the login, a schedule, an override or an absence.",
+      "person|schedule|override|absence|succession ID", "person -successor ben ann", "oncall remove",
+      "successor plan force", "person|schedule|override|absence|succession <on-call>" },
     { 0 },
 };
 

@@ -637,6 +637,7 @@ static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
     kap_monitor_start(d->monitor);
     kap_daemon_register_part(d, KAP_PART_HEARTBEAT);
     KAP_TRY(kap_heartbeat_new(&d->api, d->shared_calls, &d->heartbeat, err));
+    d->shift_announcer = kap_shift_announcer_new(&d->api, d->shared_calls);
     KAP_TRY(kap_transfer_start(d->state_transfer, err));
     kap_daemon_register_part(d, KAP_PART_INPUTS);
     KAP_TRY(start_inputs(d, err));

@@ -51,6 +51,7 @@
 #include "stream/engine/trimmer.h"
 #include "server/udf.h"
 #include "oncall/oncall.h"
+#include "api/console/shift_notices.h"
 #include "config/definitions/heartbeats.h"
 #include "config/definitions/inhibitions.h"
 #include "config/definitions/retirements.h"
@@ -270,6 +271,7 @@ struct kap_daemon {
     struct kap_monitor *monitor;
     /* Calls an external URL while the cluster works. NULL if none is configured. */
     struct kap_heartbeat *heartbeat;
+    struct kap_shift_announcer *shift_announcer;
     /* Returns free memory to the system. */
     struct kap_trimmer *trimmer;
     /* The setup has completed at least once. */

@@ -65,7 +65,10 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
         d->api.subscriptions = NULL;
         kap_inputs_free(atomic_exchange(&d->inputs, NULL));
         break;
-    case KAP_PART_HEARTBEAT: kap_heartbeat_free(d->heartbeat); break;
+    case KAP_PART_HEARTBEAT:
+        kap_shift_announcer_free(d->shift_announcer);
+        kap_heartbeat_free(d->heartbeat);
+        break;
     case KAP_PART_MONITOR: kap_monitor_free(d->monitor); break;
     case KAP_PART_STATS: kap_stats_service_free(d->stats); break;
     case KAP_PART_RECORD_COPIES: kap_records_stop(d->records); break;

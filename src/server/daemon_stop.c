@@ -85,6 +85,7 @@ static void stop_input(struct kap_daemon *d)
     kap_timer_stop(&d->sideload_timer);
     kap_daemon_note_stop_step(d, "statistics and heartbeat");
     kap_stats_service_free(KAP_STEAL(d->stats));
+    kap_shift_announcer_free(KAP_STEAL(d->shift_announcer));
     kap_heartbeat_free(KAP_STEAL(d->heartbeat));
     kap_monitor_free(KAP_STEAL(d->monitor));
     kap_alerts_set_silence_store(d->alerts, NULL);

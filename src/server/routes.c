@@ -58,6 +58,7 @@ void kap_api_add_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_oncall,
                                             kap_routes_own_contacts,
                                             kap_routes_shift_changes,
+                                            kap_routes_removals,
                                             kap_routes_report,
                                             kap_routes_alert_explain,
                                             kap_routes_inhibitions,

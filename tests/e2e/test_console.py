@@ -590,6 +590,9 @@ class Console(unittest.TestCase):
         b.screen(390, 844, True)
         self.shown('phone-oncall')
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText.includes("ben’s turn")).click()')
+        b.sees('Both people are told')
+        time.sleep(1.1)
+        b.eval('document.querySelector(".prompt .primary").click()')
         b.sees('ann is on call')
 
     @soak_only

@@ -11,6 +11,7 @@
 extern const struct kap_route kap_routes_alert_retire[], kap_routes_alert_raise[], kap_routes_heartbeats[];
 extern const struct kap_route kap_routes_promql[];
 extern const struct kap_route kap_routes_own_contacts[], kap_routes_shift_changes[], kap_routes_report[];
+extern const struct kap_route kap_routes_removals[];
 extern const struct kap_route kap_routes_silences[], kap_routes_alert_events[], kap_routes_alert_acknowledge[],
     kap_routes_alert_explain[], kap_routes_inhibitions[], kap_routes_action_links[], kap_routes_twilio_callbacks[],
     kap_routes_handler_test[], kap_routes_session[], kap_routes_changes[], kap_routes_history[],
