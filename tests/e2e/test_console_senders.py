@@ -46,6 +46,11 @@ class Senders(Page):
         heartbeat = self.member.get('/alerts/heartbeats/backup')
         self.assertEqual((heartbeat['topic'], heartbeat['message'], heartbeat['labels']), ('schedule:db', MARKUP, {'team': 'db', 'site': 'New York'}))
         self.click('Edit backup')
+        for name, text in ('cron', '0 2 * * mon-fri'), ('zone', 'Asia/Tokyo'), ('interval', '2h'):
+            self.fill(name, text)
+        self.click('Save')
+        self.b.sees('2h after each run at 0 2 * * mon-fri (Asia/Tokyo)')
+        self.click('Edit backup')
         self.click('Delete…')
         self.b.click('.prompt .primary')
         self.expect_levels('CRITICAL', 'OK')

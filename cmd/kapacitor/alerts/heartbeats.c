@@ -7,11 +7,23 @@
 
 static const struct kap_flag flags[] = { KAP_JSON_FLAG, { 0 } };
 
+/* Returns the heartbeat's interval, or a text in `out` such as "1h after 0 2 * * * Europe/Berlin". */
+static const char *describe_interval(const json_t *heartbeat, struct kap_buf *out)
+{
+    const char *zone = kap_json_get_cstr(heartbeat, "zone");
+    if (!json_object_get(heartbeat, "cron"))
+        return kap_json_get_cstr(heartbeat, "interval");
+    kap_buf_reset(out);
+    kap_buf_addf(out, "%s after %s %s", kap_json_get_cstr(heartbeat, "grace"), kap_json_get_cstr(heartbeat, "cron"),
+                 *zone ? zone : "UTC");
+    return out->p;
+}
+
 static int list_heartbeats(struct kap_client *c)
 {
     static const struct kap_text_column columns[] = { { "Name" },  { "State" },     { "Interval" },
                                                       { "Topic" }, { "Last ping" }, { "Due" } };
-    KAP_AUTO_BUF struct kap_buf pinged = { 0 }, due = { 0 }, out = { 0 };
+    KAP_AUTO_BUF struct kap_buf interval = { 0 }, pinged = { 0 }, due = { 0 }, out = { 0 };
     json_auto_t *response = NULL;
     struct kap_error err;
     if (kap_client_call_json(c, "GET", "/alerts/heartbeats", NULL, &response, &err) != KAP_OK)
@@ -25,7 +37,7 @@ static int list_heartbeats(struct kap_client *c)
         const char *const cells[] = {
             kap_json_get_cstr(heartbeat, "id"),
             kap_json_get_cstr(heartbeat, "state"),
-            kap_json_get_cstr(heartbeat, "interval"),
+            describe_interval(heartbeat, &interval),
             kap_json_get_cstr(heartbeat, "topic"),
             json_object_get(heartbeat, "pinged")
                 ? kap_command_shorten_time(kap_json_get_cstr(heartbeat, "pinged"), &pinged)

@@ -11,7 +11,10 @@
 #include "base/time/time_input.h"
 #include "config/definitions/files.h"
 
-#define INTERVAL_MAX_NS (KAP_HOUR * 24 * 400)
+#define WAIT_MAX_NS (KAP_HOUR * 24 * 400)
+#define DEFAULT_GRACE_NS KAP_HOUR
+/* A cron expression must still have a run after this time, in the year 2070. Otherwise it would stop alerting. */
+#define DISTANT_FUTURE_NS (KAP_HOUR * 24 * 365 * 100)
 /* The limits of a heartbeat. TEXT_BYTES_MAX applies to the message, and to each label and matcher. */
 enum { NAME_BYTES_MAX = 200, TEXT_BYTES_MAX = 1000, LABELS_MAX = 50, MATCHERS_MAX = 20 };
 
@@ -34,12 +37,45 @@ static enum kap_status read_text(const struct kap_heartbeat_rule *rule, const js
     return KAP_OK;
 }
 
-static enum kap_status read_interval(struct kap_heartbeat_rule *rule, json_t *value, struct kap_error *err)
+/* Reads `interval` or `grace`. */
+static enum kap_status read_wait(struct kap_heartbeat_rule *rule, json_t *value, struct kap_error *err)
 {
-    if (kap_parse_typed_duration(kap_str_trim(kap_json_text(value)), &rule->interval_ns, err) != KAP_OK ||
-        rule->interval_ns < KAP_S || rule->interval_ns > INTERVAL_MAX_NS)
+    if (kap_parse_typed_duration(kap_str_trim(kap_json_text(value)), &rule->wait_ns, err) != KAP_OK ||
+        rule->wait_ns < KAP_S || rule->wait_ns > WAIT_MAX_NS)
         return kap_fail(err, KAP_EINVAL, "must be a duration from 1s to 400d, such as 5m or 25h");
-    rule->interval_ns -= rule->interval_ns % KAP_MS;
+    rule->wait_ns -= rule->wait_ns % KAP_MS;
+    return KAP_OK;
+}
+
+static size_t count_words(struct kap_str text)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < text.n; i++)
+        n += !strchr(" \t", text.p[i]) && (i == 0 || strchr(" \t", text.p[i - 1]));
+    return n;
+}
+
+/* Six fields are refused, because Spring and Quartz begin them with the second, and base/time/cron.h ends them with the
+ * year. A nightly "0 0 2 * * *" would be expected only once a month. */
+static enum kap_status read_cron(struct kap_heartbeat_rule *rule, json_t *value, struct kap_error *err)
+{
+    int64_t run_ns;
+    KAP_TRY(read_text(rule, value, &rule->cron_text, err));
+    const size_t nfields = count_words(rule->cron_text);
+    if (nfields != 5 && nfields != 7 && !(nfields == 1 && rule->cron_text.p[0] == '@'))
+        return kap_fail(err, KAP_EINVAL,
+                        "must have the five fields minute, hour, day, month and weekday, such as \"0 2 * * mon-fri\"");
+    KAP_TRY(kap_cron_parse(rule->cron_text, &rule->cron, err));
+    if (!kap_cron_next(rule->cron, NULL, DISTANT_FUTURE_NS, &run_ns))
+        return kap_fail(err, KAP_EINVAL, "must recur, but this day does not exist, or the years end");
+    return KAP_OK;
+}
+
+static enum kap_status read_zone(struct kap_heartbeat_rule *rule, json_t *value, struct kap_error *err)
+{
+    KAP_TRY(read_text(rule, value, &rule->zone_name, err));
+    if (kap_tz_new(rule->zone_name, &rule->zone, err) != KAP_OK)
+        return kap_fail(err, KAP_EINVAL, "must be the name of a time zone, such as Europe/Berlin");
     return KAP_OK;
 }
 
@@ -107,11 +143,17 @@ static enum kap_status read_match(struct kap_heartbeat_rule *rule, json_t *texts
     return KAP_OK;
 }
 
-static const char *const keys[] = { "interval", "topic", "level", "message", "labels", "match", "id" };
+static const char *const keys[] = { "interval", "cron",    "zone",   "grace", "topic",
+                                    "level",    "message", "labels", "match", "id" };
 /* The function that reads each of the keys above, except the last. */
-static enum kap_status (*const readers[])(struct kap_heartbeat_rule *rule, json_t *value,
-                                          struct kap_error *err) = { read_interval, read_topic,  read_level,
-                                                                     read_message,  read_labels, read_match };
+static enum kap_status (*const readers[])(struct kap_heartbeat_rule *rule, json_t *value, struct kap_error *err) = {
+    read_wait, read_cron, read_zone, read_wait, read_topic, read_level, read_message, read_labels, read_match
+};
+
+static bool has_value(const json_t *body, const char *key)
+{
+    return json_object_get(body, key) && !json_is_null(json_object_get(body, key));
+}
 
 /* Fills `rule` from the members of the JSON object `body`, which it modifies. */
 static enum kap_status read_members(struct kap_heartbeat_rule *rule, struct kap_str name, json_t *body,
@@ -121,18 +163,25 @@ static enum kap_status read_members(struct kap_heartbeat_rule *rule, struct kap_
     if (json_object_get(body, "id") && !kap_str_eq(kap_json_get_str(body, "id"), name))
         return kap_fail(err, KAP_EINVAL, "id must be \"%.*s\", as in the path", KAP_STR_ARG(name));
     json_object_del(body, "id");
+    if (has_value(body, "interval") && has_value(body, "cron"))
+        return kap_fail(err, KAP_EINVAL,
+                        "a heartbeat has either interval or cron; with cron, grace is the time to wait");
+    if (!has_value(body, "cron") && (has_value(body, "zone") || has_value(body, "grace")))
+        return kap_fail(err, KAP_EINVAL, "zone and grace need cron; an interval includes the time for a slow run");
     for (size_t i = 0; i < KAP_COUNT(readers); i++) {
-        json_t *value = json_object_get(body, keys[i]);
-        if (value && !json_is_null(value) && readers[i](rule, value, err) != KAP_OK)
+        if (has_value(body, keys[i]) && readers[i](rule, json_object_get(body, keys[i]), err) != KAP_OK)
             return kap_wrap(err, "%s", keys[i]);
         json_object_del(body, keys[i]);
     }
     if (json_object_size(body))
-        return kap_fail(err, KAP_EINVAL,
-                        "unknown key \"%s\": a heartbeat has interval, topic, level, message, labels and match",
-                        json_object_iter_key(json_object_iter(body)));
-    if (rule->interval_ns == 0 || rule->topic.n == 0)
-        return kap_fail(err, KAP_EINVAL, "a heartbeat needs an interval and a topic");
+        return kap_fail(
+            err, KAP_EINVAL,
+            "unknown key \"%s\": a heartbeat has interval, cron, zone, grace, topic, level, message, labels and match",
+            json_object_iter_key(json_object_iter(body)));
+    if (rule->cron && rule->wait_ns == 0)
+        rule->wait_ns = DEFAULT_GRACE_NS;
+    if (rule->wait_ns == 0 || rule->topic.n == 0)
+        return kap_fail(err, KAP_EINVAL, "a heartbeat needs an interval and a topic, or cron and a topic");
     return KAP_OK;
 }
 
@@ -174,7 +223,7 @@ static void restore_typed_texts(struct kap_str text, json_t *body)
     kap_json_name_members(body, members, KAP_COUNT(members));
     kap_json_name_members(typed, members, KAP_COUNT(members));
     for (size_t i = 0; i < KAP_COUNT(members); i++)
-        if (json_object_get(body, members[i]) && !json_is_null(json_object_get(body, members[i])))
+        if (has_value(body, members[i]))
             json_object_set(body, members[i], json_object_get(typed, members[i]));
 }
 
@@ -195,12 +244,18 @@ static enum kap_status parse_text(void *ctx, struct kap_str name, struct kap_str
 enum kap_status kap_heartbeat_rule_read_file(struct kap_str name, struct kap_str text, json_t **ret,
                                              struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf interval = { 0 };
+    KAP_AUTO_BUF struct kap_buf wait = { 0 };
     void *parsed;
     KAP_TRY(parse_text(NULL, name, text, &parsed, err));
     struct kap_heartbeat_rule *rule = parsed;
-    kap_duration_format_influx(&interval, rule->interval_ns);
-    *ret = json_pack("{s:s, s:o}", "interval", interval.p, "topic", kap_json_tree_str(rule->topic));
+    kap_duration_format_influx(&wait, rule->wait_ns);
+    *ret = json_object();
+    if (rule->cron)
+        json_object_set_new(*ret, "cron", kap_json_tree_str(rule->cron_text));
+    if (rule->zone_name.n)
+        json_object_set_new(*ret, "zone", kap_json_tree_str(rule->zone_name));
+    json_object_set_new(*ret, rule->cron ? "grace" : "interval", json_string(wait.p));
+    json_object_set_new(*ret, "topic", kap_json_tree_str(rule->topic));
     if (rule->level != KAP_LEVEL_CRITICAL)
         json_object_set_new(*ret, "level", json_string(kap_level_name(rule->level)));
     if (rule->message.n)

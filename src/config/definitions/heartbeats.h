@@ -2,6 +2,7 @@
  * A heartbeat is stored under its name in this form, in which the last four members are optional:
  *   {"interval": "25h", "topic": "db", "level": "WARNING", "message": "The backup has not run",
  *    "labels": {"team": "db"}, "match": ["alertname=\"Watchdog\""]}
+ * Instead of "interval" it may have "cron": "0 2 * * 1-5", an optional "zone": "Europe/Berlin", and "grace": "1h".
  *
  * Every member passes the stored heartbeats to its alert table, which watches them
  * (alerts/state/lifecycle/heartbeats.h). All functions are thread-safe, but storing blocks and must not be done on the

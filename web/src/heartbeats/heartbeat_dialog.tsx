@@ -15,15 +15,18 @@ import { showMessage } from '../components/toast'
 import { confirmPageEffects, describeLostPages } from '../handlers/page_effects'
 import { NO_VERSION, requestIfVersion, SourceNotice, useStoredDefinition } from '../handlers/stored_definition'
 import { buildPath } from '../lib/router'
+import { getBrowserZone } from '../oncall/time_zone'
 
-/* The texts in the form's fields. */
-type Draft = Record<'id' | 'interval' | 'topic' | 'level' | 'message' | 'labels' | 'match', string>
+/* The texts in the form's fields. With `cron`, the field `interval` has the grace time. */
+type Draft = Record<'id' | 'interval' | 'cron' | 'zone' | 'topic' | 'level' | 'message' | 'labels' | 'match', string>
 
 const getHeartbeatPath = (name: string): string => buildPath('alerts', 'heartbeats', name)
 
 const toDraft = (heartbeat: Heartbeat | undefined, defaultTopic: string): Draft => ({
   id: heartbeat?.id ?? '',
-  interval: heartbeat?.interval ?? '',
+  interval: heartbeat?.interval ?? heartbeat?.grace ?? '',
+  cron: heartbeat?.cron ?? '',
+  zone: heartbeat?.cron ? (heartbeat.zone ?? 'UTC') : getBrowserZone(),
   topic: heartbeat?.topic ?? defaultTopic,
   level: heartbeat?.level ?? 'CRITICAL',
   message: heartbeat?.message ?? '',
@@ -45,6 +48,7 @@ export function HeartbeatDialog(props: { editedName: string | undefined; usedNam
   const [edits, setEdits] = useState<Partial<Draft>>({})
   const [runAction, error] = useAction()
   const draft = { ...toDraft(stored.value, topics?.[0]?.[0] ?? ''), ...edits }
+  const hasCron = draft.cron.trim() !== ''
   const isReady = !!topics && (!editedName || !!stored.value)
   const getFieldProps = (name: keyof Draft) => ({
     name,
@@ -55,7 +59,9 @@ export function HeartbeatDialog(props: { editedName: string | undefined; usedNam
     const id = draft.id.trim()
     if (!editedName && usedNames.includes(id)) throw new FieldError('id', 'A heartbeat with this name exists already.')
     const match = draft.match.trim() ? [draft.match] : []
-    const body = { ...draft, id, labels: parseLabels(draft.labels), match }
+    const { interval, cron, zone, ...others } = draft
+    const timing = hasCron ? { cron, zone, grace: interval } : { interval }
+    const body = { ...others, ...timing, id, labels: parseLabels(draft.labels), match }
     if (editedName && !(await confirmPageEffects({ heartbeats: { [id]: body } }))) return
     if (editedName) await stored.change('PUT', getHeartbeatPath(id), body)
     else await requestIfVersion(id, NO_VERSION, 'PUT', getHeartbeatPath(id), body)
@@ -93,7 +99,16 @@ export function HeartbeatDialog(props: { editedName: string | undefined; usedNam
       <SourceNotice folder="heartbeats" id={editedName ?? ''} />
       <div class="field-row">
         {!editedName && <TextField {...getFieldProps('id')} label="Name" placeholder="backup" required />}
-        <TextField {...getFieldProps('interval')} label="Alert after" help="The time without a ping: 26h for a nightly job." required />
+        <TextField
+          {...getFieldProps('interval')}
+          label="Alert after"
+          help={hasCron ? 'The time from the start of a run to its ping, such as 1h.' : 'The time without a ping: 26h for a nightly job.'}
+          required
+        />
+      </div>
+      <div class="field-row">
+        <TextField {...getFieldProps('cron')} label="Times of the job, as in its crontab (optional)" placeholder="0 2 * * mon-fri" />
+        {hasCron && <TextField {...getFieldProps('zone')} label="Time zone of the job" required />}
       </div>
       <div class="field-row">
         <SelectField

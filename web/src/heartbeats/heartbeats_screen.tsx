@@ -21,6 +21,9 @@ function describeState(heartbeat: Heartbeat): string {
   return `${heartbeat.state === 'ok' ? 'OK' : 'Waiting'}: ${lastPing}${heartbeat.due ? `, due ${formatTime(heartbeat.due)}` : ''}`
 }
 
+const describeWait = ({ interval, cron, zone = 'UTC', grace }: Heartbeat): string =>
+  cron ? `${grace} after each run at ${cron} (${zone})` : `after ${interval}`
+
 function HeartbeatRow({ heartbeat }: { heartbeat: Heartbeat }) {
   const state = describeState(heartbeat)
   return (
@@ -36,7 +39,7 @@ function HeartbeatRow({ heartbeat }: { heartbeat: Heartbeat }) {
         )}
         <span class="muted">
           {' '}
-          · alerts {heartbeat.topic} after {heartbeat.interval}
+          · alerts {heartbeat.topic} {describeWait(heartbeat)}
         </span>
       </span>
       {mayChange() && (

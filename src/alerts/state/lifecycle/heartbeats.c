@@ -21,6 +21,8 @@
 #define DECLARATION_SUFFIX ":declared"
 /* The longest time between two checks. Rows also change without a ping, for example after a partition. */
 #define CHECK_NS KAP_S
+/* A ping that comes this long before a run still counts for it, because the job's clock may be ahead. */
+#define EARLY_PING_NS (10 * KAP_S)
 
 /* The value in the table's map of a heartbeat that was deleted. Each member keeps it until it leads, and
  * then ends any alert of the heartbeat and deletes its row. A heartbeat that is merely missing in the map may not have
@@ -35,6 +37,8 @@ void kap_heartbeat_rule_free(struct kap_heartbeat_rule *rule)
         return;
     json_decref(rule->labels);
     kap_matcher_list_done(&rule->match);
+    kap_cron_free(rule->cron);
+    kap_tz_free(rule->zone);
     kap_arena_free(rule->arena);
 }
 
@@ -87,6 +91,42 @@ bool kap_heartbeats_need_row(const struct kap_topics *ts, struct kap_str topic, 
     const struct kap_str suffix = KAP_STR(DECLARATION_SUFFIX);
     return kap_str_is(topic, KAP_PINGS_TOPIC) &&
            find_rule(ts, kap_strn(id.p, id.n - (kap_str_has_suffix(id, suffix) ? suffix.n : 0)));
+}
+
+/* --- When a ping is due --- */
+
+/* Returns the first run of the rule's cron expression after a time. */
+static int64_t find_next_run(const struct kap_heartbeat_rule *rule, int64_t after_ns)
+{
+    int64_t run_ns;
+    return kap_cron_next(rule->cron, rule->zone, after_ns, &run_ns) ? run_ns : KAP_NO_EXPIRY_NS;
+}
+
+/* Returns the earliest time at which a scheduler may start a run. When daylight saving time skips 02:30, cron starts
+ * the job at 03:00 and others at 03:30. When 02:30 is repeated, they choose either of the two. */
+static int64_t get_earliest_start(const struct kap_heartbeat_rule *rule, int64_t run_ns)
+{
+    int64_t local_s;
+    if (!kap_cron_find_fixed_time(rule->cron, rule->zone, run_ns / KAP_S, &local_s))
+        return run_ns;
+    return KAP_MIN(run_ns, kap_instant_ns(kap_tz_to_utc(rule->zone, local_s, KAP_TZ_REACHED)));
+}
+
+/* Returns when a ping is overdue if the wait begins at `from_ns`, as it does at the declaration. */
+static int64_t get_deadline(const struct kap_heartbeat_rule *rule, int64_t from_ns)
+{
+    return (rule->cron ? find_next_run(rule, from_ns) : from_ns) + rule->wait_ns;
+}
+
+/* Returns when the ping that follows the one at `ping_ns` is overdue. A ping may be early by only a tenth of the time
+ * between two runs, so that a slow run of a frequent job does not stand in for the next one. */
+static int64_t get_deadline_after_ping(const struct kap_heartbeat_rule *rule, int64_t ping_ns)
+{
+    if (!rule->cron)
+        return get_deadline(rule, ping_ns);
+    const int64_t run_ns = find_next_run(rule, ping_ns), early_ns = get_earliest_start(rule, run_ns) - ping_ns;
+    const int64_t following_ns = early_ns <= EARLY_PING_NS ? find_next_run(rule, run_ns) : run_ns;
+    return (early_ns <= (following_ns - run_ns) / 10 ? following_ns : run_ns) + rule->wait_ns;
 }
 
 /* --- Reading the rows of a heartbeat --- */
@@ -167,23 +207,28 @@ static struct kap_str read_failure(struct kap_topics *ts, struct kap_str name, s
 }
 
 /* Returns the time from which the alert is due, which after a failure is the time of that ping. If a user has ended the
- * alert, another interval has to pass. A job whose ping fell due while the server was down gets some time to ping
+ * alert, another ping has to be missed. A job whose ping fell due while the server was down gets some time to ping
  * again. */
 static int64_t get_due_time(const struct heartbeat *h, int64_t wall_ns, struct kap_arena *arena)
 {
     const struct kap_state *ended = h->alert ? NULL : find_state(h->ts, h->to.topics[0], h->alert_id);
-    const int64_t allowed_ns = read_failure(h->ts, h->name, arena).n ? 0 : h->rule->interval_ns;
+    const bool has_failed = read_failure(h->ts, h->name, arena).n > 0;
+    const int64_t missed_ns = has_failed                        ? h->last_ns
+                              : kap_str_eq(h->last_id, h->name) ? get_deadline_after_ping(h->rule, h->last_ns)
+                                                                : get_deadline(h->rule, h->last_ns);
     const bool was_ended_by_user =
-        ended && ended->time_ns > h->last_ns + allowed_ns && ended->time_ns <= wall_ns &&
+        ended && ended->time_ns > missed_ns && ended->time_ns <= wall_ns &&
         kap_labels_find_ending_user(h->alert_id, read_message(h->ts, h->to.topics[0], h->alert_id, arena)).n;
-    const int64_t due_ns = was_ended_by_user ? ended->time_ns + h->rule->interval_ns : h->last_ns + allowed_ns;
+    const int64_t due_ns = was_ended_by_user        ? get_deadline(h->rule, ended->time_ns)
+                           : has_failed || h->alert ? missed_ns
+                                                    : KAP_MAX(missed_ns, h->rule->postponed_until_ns);
     const int64_t started_ns = h->ts->table.absence.started_ns;
     return !h->alert && due_ns <= started_ns && started_ns <= wall_ns
-               ? started_ns + KAP_MIN(h->rule->interval_ns, KAP_REPOST_GRACE_NS)
+               ? started_ns + KAP_MIN(h->rule->wait_ns, KAP_REPOST_GRACE_NS)
                : due_ns;
 }
 
-/* The alert began when the ping fell due. It is false if the interval since the latest ping ends after that. */
+/* The alert began when the ping fell due. It is false if the wait after the latest ping ends after that. */
 bool kap_heartbeats_refute_alert(struct kap_topics *ts, const struct kap_event *overdue)
 {
     const struct kap_str prefix = KAP_STR(KAP_ORIGIN_HEARTBEAT ":");
@@ -195,7 +240,7 @@ bool kap_heartbeats_refute_alert(struct kap_topics *ts, const struct kap_event *
     const struct kap_heartbeat_rule *rule = find_rule(ts, name);
     const struct kap_state *ping = rule ? find_state(ts, KAP_STR(KAP_PINGS_TOPIC), name) : NULL;
     const bool is_refuted = ping && !read_failure(ts, name, arena).n &&
-                            ping->time_ns + rule->interval_ns > overdue->time_ns - overdue->duration_ns;
+                            get_deadline_after_ping(rule, ping->time_ns) > overdue->time_ns - overdue->duration_ns;
     kap_unlock(&ts->lock);
     return is_refuted;
 }
@@ -271,7 +316,10 @@ static void describe_alert(const struct heartbeat *h, struct kap_str failure, st
         kap_buf_addf(out, "got a ping with %.*s on ", KAP_STR_ARG(failure));
     } else {
         kap_buf_adds(out, "expects a ping within ");
-        kap_duration_format_influx(out, h->rule->interval_ns);
+        kap_duration_format_influx(out, h->rule->wait_ns);
+        if (h->rule->cron)
+            kap_buf_addf(out, " of each run at \"%.*s\" in %s", KAP_STR_ARG(h->rule->cron_text),
+                         h->rule->zone_name.n ? h->rule->zone_name.p : "UTC");
         kap_buf_adds(out, has_ping(h, arena) ? ". The last one came on " : ". None has come since it was declared on ");
     }
     kap_local_format(out, h->last_ns, KAP_STR("Mon 2 Jan 15:04 MST"));
@@ -348,7 +396,7 @@ void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_
     if (!last || last->time_ns < time_ns || read_failure(ts, name, arena).n ||
         kap_str_is(read_message(ts, KAP_STR(KAP_PINGS_TOPIC), name, arena), DECLARED))
         set_last_time(name, PINGED, time_ns, effects);
-    if (rule && wall_ns < time_ns + rule->interval_ns)
+    if (rule && wall_ns < get_deadline_after_ping(rule, time_ns))
         end_alert(ts, kap_open_ended_make_id(KAP_ORIGIN_HEARTBEAT, name, arena), NULL, "", effects);
 }
 
@@ -473,7 +521,7 @@ static int64_t check_heartbeat(const struct heartbeat *h, int64_t wall_ns, struc
                               : has_ping(h, arena) && !h->alert ? PINGED
                                                                 : DECLARED;
         set_last_time(h->last_id, message, wall_ns, effects);
-        return wall_ns + h->rule->interval_ns;
+        return get_deadline(h->rule, wall_ns);
     }
     const int64_t due_ns = get_due_time(h, wall_ns, arena);
     if (wall_ns >= due_ns) {
@@ -487,6 +535,15 @@ static int64_t check_heartbeat(const struct heartbeat *h, int64_t wall_ns, struc
     return due_ns;
 }
 
+/* Keeps a step of the clock from making the ping of a cron job overdue. The job gets the time that it had left, but at
+ * most its grace time. The last ping is not moved, as it could then count for a run that has really failed. */
+static void postpone_run(const struct heartbeat *h, struct kap_heartbeat_rule *rule, const struct kap_clock_step *step,
+                         struct kap_arena *arena)
+{
+    const int64_t before_ns = step->now_ns - step->by_ns, left_ns = get_due_time(h, before_ns, arena) - before_ns;
+    rule->postponed_until_ns = h->last_ns && left_ns > 0 ? step->now_ns + KAP_MIN(left_ns, rule->wait_ns) : 0;
+}
+
 void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_step *step, struct kap_effects *effects)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -496,6 +553,10 @@ void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_st
         if (rule == &deleted_rule)
             continue;
         const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
+        if (h.rule->cron) {
+            postpone_run(&h, rule, step, arena);
+            continue;
+        }
         const int64_t by_ns = h.last_ns ? kap_clock_step_get_shift(step, h.last_ns) : 0;
         if (by_ns)
             set_last_time(h.last_id, read_message(ts, KAP_STR(KAP_PINGS_TOPIC), h.last_id, arena).p, h.last_ns + by_ns,

@@ -12,6 +12,7 @@
 #define KAP_ALERTS_STATE_HEARTBEATS_H
 
 #include "alerts/silences/matcher_list.h"
+#include "base/time/cron.h"
 
 struct kap_clock_step;
 struct kap_effects;
@@ -24,8 +25,16 @@ enum { KAP_HEARTBEATS_MAX = 1000 };
 /* The declaration of a heartbeat. The struct and its strings are in `arena`. */
 struct kap_heartbeat_rule {
     struct kap_arena *arena;
-    /* The alert is raised when no ping has come for this long. */
-    int64_t interval_ns;
+    /* The alert is raised when no ping has come for this long. The time counts from the last ping, and is then the key
+     * `interval`. With `cron` it counts from the job's next run, and is the key `grace`. */
+    int64_t wait_ns;
+    /* The times at which the job runs, and their zone. The rule owns both. `cron` is NULL for a heartbeat with an
+     * interval, and `zone` is NULL for UTC. */
+    struct kap_cron *cron;
+    struct kap_tz *zone;
+    struct kap_str cron_text, zone_name;
+    /* After a step of the clock over a run, its ping is not overdue before this time. Only the leader sets it. */
+    int64_t postponed_until_ns;
     /* The topic, level and message of the alert. An empty message selects the default. */
     struct kap_str topic, message;
     enum kap_level level;
@@ -95,7 +104,8 @@ void kap_heartbeats_note_evaluation(struct kap_topics *ts, const struct kap_firi
                                     struct kap_effects *effects);
 /* Records a ping for each heartbeat whose `match` accepts the posted event. */
 void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, struct kap_effects *effects);
-/* Moves the time from which each heartbeat's interval counts by a step of the clock (clock_steps.h), on the leader. */
+/* Moves the time from which each heartbeat's interval counts by a step of the clock (clock_steps.h), on the leader. The
+ * runs of a cron expression keep their times, but one that the step has passed gets its grace time. */
 void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_step *step, struct kap_effects *effects);
 /* Returns whether the row has the last ping of a declared heartbeat, so that it must be kept however old it is. */
 bool kap_heartbeats_need_row(const struct kap_topics *ts, struct kap_str topic, struct kap_str id);

@@ -4,6 +4,7 @@
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/absence.h"
 #include "base/numbers/random.h"
+#include "base/time/gotime.h"
 #include "config/definitions/heartbeats.h"
 
 #define HOURLY "{interval: 1h, topic: t}"
@@ -281,6 +282,107 @@ WORLD_TEST(a_posted_alert_with_the_id_of_a_heartbeat_does_not_stand_in_for_it)
     STR_EQ(kap_buf_str(&w->message), "The heartbeat backup is overdue");
 }
 
+/* --- Cron. The world begins on Friday, 2024-10-04 at 01:00 UTC. --- */
+
+#define NIGHTLY "{cron: '0 2 * * *', grace: 30m, topic: t}"
+
+static int64_t parse_time(const char *text)
+{
+    int64_t time_ns = 0;
+    assert_int_equal(kap_time_parse_rfc3339(kap_str(text), &time_ns, NULL), KAP_OK);
+    return time_ns;
+}
+
+static void ping_on(struct world *w, const char *time)
+{
+    w->now_ns = parse_time(time);
+    ping_at(w, w->now_ns);
+}
+
+/* Checks that the heartbeat is quiet until just before this time, and then alerts. */
+static void expect_alert_on(struct world *w, const char *time)
+{
+    jump(w, parse_time(time) - w->now_ns - 2 * KAP_S);
+    expect_after(w, 2 * KAP_S, "log:CRITICAL");
+}
+
+WORLD_TEST(a_job_of_weekdays_is_quiet_at_the_weekend_and_overdue_on_monday)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, "{cron: '0 9 * * mon-fri', zone: Europe/Berlin, topic: t}");
+    expect_alert_on(w, "2024-10-04T10:00:00+02:00");
+    ping_on(w, "2024-10-04T10:20:00+02:00");
+    SENT(w, "log:OK");
+    change_leader(w);
+    expect_alert_on(w, "2024-10-07T10:00:00+02:00");
+}
+
+WORLD_TEST(a_ping_counts_for_the_run_that_it_belongs_to)
+{
+    static const struct {
+        const char *cron, *zone, *ping, *due;
+    } cases[] = {
+        /* The job's clock is slightly ahead, unlike a run by hand or the slow run of a frequent job. */
+        { "0 2 * * *", "UTC", "2024-10-05T01:59:55Z", "2024-10-06T02:10:00Z" },
+        { "0 2 * * *", "UTC", "2024-10-07T01:59:00Z", "2024-10-07T02:10:00Z" },
+        { "* * * * *", "UTC", "2024-10-08T01:59:52Z", "2024-10-08T02:10:00Z" },
+        /* A repeated 02:30 needs one run, in either pass. A job of each hour runs in both. */
+        { "30 2 * * *", "Europe/Berlin", "2024-10-26T02:31:00+02:00", "2024-10-27T02:40:00+01:00" },
+        { "30 2 * * *", "Europe/Berlin", "2024-10-27T02:31:00+02:00", "2024-10-28T02:40:00+01:00" },
+        { "30 * * * *", "Europe/Berlin", "2024-10-27T02:32:00+02:00", "2024-10-27T02:40:00+01:00" },
+        { "30 2 * * *", "Europe/Berlin", "2024-10-27T02:31:00+01:00", "2024-10-28T02:40:00+01:00" },
+        { "30 1 * * *", "America/New_York", "2024-11-03T01:31:00-04:00", "2024-11-04T01:40:00-05:00" },
+        /* A skipped 02:30 is still expected, and cron runs it at 03:00. */
+        { "30 2 * * *", "Europe/Berlin", "2025-03-29T02:31:00+01:00", "2025-03-30T03:40:00+02:00" },
+        { "30 2 * * *", "Europe/Berlin", "2025-03-30T03:01:00+02:00", "2025-03-31T02:40:00+02:00" },
+        { "@monthly", "Asia/Kolkata", "2025-04-01T00:05:00+05:30", "2025-05-01T00:10:00+05:30" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_heartbeat_status status;
+        KAP_AUTO_FREE char *yaml = kap_asprintf("{cron: '%s', zone: %s, grace: 10m, topic: t}", cases[i].cron,
+                                                cases[i].zone);
+        declare_heartbeat(w, yaml);
+        ping_on(w, cases[i].ping);
+        assert_true(kap_topics_get_heartbeat(follower(w), KAP_STR("backup"), &status));
+        if (status.due_ns != parse_time(cases[i].due) || status.is_overdue)
+            fail_msg("after %s, %s is not due at %s", cases[i].ping, yaml, cases[i].due);
+    }
+}
+
+WORLD_TEST(a_run_that_a_step_of_the_clock_passes_gets_its_grace_time)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, NIGHTLY);
+    step_clock(w, 5 * KAP_HOUR);
+    expect_after(w, 30 * KAP_MINUTE, "log:CRITICAL");
+}
+
+WORLD_TEST(a_step_of_the_clock_neither_forgives_nor_repeats_a_run)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, NIGHTLY);
+    ping_on(w, "2024-10-04T02:10:00Z");
+    jump(w, 10 * KAP_HOUR);
+    step_clock(w, -5 * KAP_HOUR);
+    expect_alert_on(w, "2024-10-05T02:30:00Z");
+    step_clock(w, 24 * KAP_HOUR - 5 * KAP_MINUTE);
+    advance(w, KAP_MINUTE);
+    SENT(w, "");
+    assert_int_equal(kap_topics_get_row_level(leader(w), ALERT), KAP_LEVEL_CRITICAL);
+}
+
+WORLD_TEST(an_ended_alert_returns_after_the_next_missed_run)
+{
+    struct kap_buf command = { 0 };
+    add_handler(w, "log", "");
+    declare_heartbeat(w, NIGHTLY);
+    expect_alert_on(w, "2024-10-04T02:30:00Z");
+    kap_command_end(ALERT, w->now_ns, KAP_STR("ann"), &command);
+    execute(w, &command);
+    SENT(w, "log:OK");
+    expect_alert_on(w, "2024-10-05T02:30:00Z");
+}
+
 /* --- Declarations --- */
 
 static void check_stored_form(const char *text, const char *expected)
@@ -298,6 +400,8 @@ TEST(files_as_people_write_them_give_one_stored_form)
     check_stored_form("{interval: 90m, topic: db, level: warning, labels: {rack: '7'}}", expected);
     check_stored_form(
         "\xef\xbb\xbfInterval: 1.5h\r\nTOPIC: ' db '\r\nlevel: Warn\r\nmessage:\r\nlabels:\r\n  rack: 7\r\n", expected);
+    check_stored_form("topic: db\nCron: 0 2 * * 1-5\nzone: Asia/Tokyo\n",
+                      "{\"cron\":\"0 2 * * 1-5\",\"zone\":\"Asia/Tokyo\",\"grace\":\"1h\",\"topic\":\"db\"}");
 }
 
 TEST(mistakes_are_named)
@@ -308,7 +412,14 @@ TEST(mistakes_are_named)
         { "{interval: 500d, topic: db}", "from 1s to 400d" },
         { "{interval: 1h, topic: 'main:x:y'}", "topic: must be the name of a topic" },
         { "{interval: 1h, topic: db, level: ok}", "level: must be info" },
-        { "{interval: 1h, topic: db, grace: 5m}", "unknown key \"grace\"" },
+        { "{interval: 1h, topic: db, period: 5m}", "unknown key \"period\"" },
+        { "{interval: 1h, topic: db, grace: 5m}", "zone and grace need cron" },
+        { "{interval: 1h, topic: db, cron: '@daily'}", "either interval or cron" },
+        { "{topic: db, cron: '0 0 2 * * *'}", "cron: must have the five fields" },
+        { "{topic: db, cron: '0 2 * * * root backup.sh'}", "cron: syntax error" },
+        { "{topic: db, cron: '0 2 30 feb *'}", "cron: must recur" },
+        { "{topic: db, cron: '0 0 2 * * * 2030'}", "cron: must recur" },
+        { "{topic: db, cron: '@daily', zone: Mars/Olympus}", "zone: " },
         { "{interval: 1h, topic: db, labels: {severity: low}}", "the server sets the label severity" },
         { "{interval: 1h, topic: db, match: {alertname: Watchdog}}", "match: must be a matcher" },
     };
