@@ -84,7 +84,7 @@ static bool add_ranges(json_t *list, const char *text)
     struct kap_window ranges[KAP_WINDOWS_MAX];
     json_auto_t *given = json_string(text);
     size_t n;
-    if (kap_windows_read(given, KAP_TIMES_RANGES, ranges, &n, NULL) != KAP_OK)
+    if (kap_windows_read(given, KAP_TIMES_MONTHLY_RANGES, ranges, &n, NULL) != KAP_OK)
         return false;
     for (size_t i = 0; i < n; i++) {
         struct kap_json_tree tree;

@@ -1,4 +1,4 @@
-/* Parses, writes and evaluates weekly time windows such as "mon-fri 22:00-06:00" (see time_window.h). The parser
+/* Parses, writes and evaluates time windows such as "mon-fri 22:00-06:00" (see time_window.h). The parser
  * accepts the many ways in which people write them. Each take_ function removes what it has read from the beginning of
  * the text, with the white space before it. If it finds nothing, the text is unchanged. */
 #include "alerts/silences/time_window.h"
@@ -10,11 +10,19 @@
 
 #include <strings.h>
 
-enum { DAY_MINUTES = 1440, WEEK = 7, ALL_DAYS = 127 };
+enum { DAY_MINUTES = 1440, WEEK = 7 };
+#define DAY_NS (24 * KAP_HOUR)
 enum { SPAN_WINDOWS = 3 }; /* A range over several days has its first day, its whole days, and its last day. */
 
 static const char *const day_names[WEEK] = { "sundays",   "mondays", "tuesdays", "wednesdays",
                                              "thursdays", "fridays", "saturdays" };
+
+/* The occurrences of a weekday in its month. Occurrence i has the bit WEEK + i in the `days` of a window. */
+enum { OCCURRENCES = 6, LAST_OCCURRENCE = 5 };
+static const struct {
+    const char *name, *word;
+} occurrences[OCCURRENCES] = { { "1st", "first" },  { "2nd", "second" }, { "3rd", "third" },
+                               { "4th", "fourth" }, { "5th", "fifth" },  { "last", "last" } };
 
 /* --- Tokens --- */
 
@@ -152,11 +160,43 @@ static unsigned take_days(struct kap_str *s)
     return days;
 }
 
+/* Takes an occurrence such as "2nd" or "second". Returns its bit, or 0 if the text does not begin with one. */
+static unsigned take_occurrence(struct kap_str *s)
+{
+    for (int i = 0; i < OCCURRENCES; i++) {
+        const struct kap_str rest = skip_spaces(*s);
+        if (take_word(s, occurrences[i].word))
+            return 1U << (WEEK + i);
+        if (rest.n == 0 || rest.p[0] != occurrences[i].name[0])
+            continue;
+        struct kap_str suffix = kap_strn(rest.p + 1, rest.n - 1);
+        if (take_word(&suffix, occurrences[i].name + 1)) {
+            *s = suffix;
+            return 1U << (WEEK + i);
+        }
+    }
+    return 0;
+}
+
+/* Like take_days(), but the days may follow their occurrences in the month, as in "1st and 3rd tue". */
+static unsigned take_monthly_days(struct kap_str *s)
+{
+    struct kap_str rest = *s;
+    unsigned bits = 0;
+    for (unsigned bit; (bit = take_occurrence(&rest)); (void)take_comma(&rest))
+        bits |= bit;
+    const unsigned days = take_days(&rest);
+    if (days == 0)
+        return 0;
+    *s = rest;
+    return bits | days;
+}
+
 /* Takes one window. If the text names no days, `w` keeps those that it has. On failure, `s` is left where parsing
  * stopped. */
 static bool take_window(struct kap_str *s, enum kap_times form, bool is_first, struct kap_window *w)
 {
-    const unsigned days = take_days(s);
+    const unsigned days = form == KAP_TIMES_MONTHLY_RANGES ? take_monthly_days(s) : take_days(s);
     if (days) {
         w->days = days;
         (void)take_sign(s, ":");
@@ -220,7 +260,7 @@ static enum kap_status read_text(const json_t *v, enum kap_times form, struct ka
         return kap_fail(err, KAP_EINVAL, "must be a text or a list of texts");
     const struct kap_str text = kap_strn(json_string_value(v), json_string_length(v));
     struct kap_str s = text;
-    struct kap_window w = { .days = ALL_DAYS };
+    struct kap_window w = { .days = KAP_WINDOW_WEEKDAYS };
     for (bool is_first = true;; is_first = false) {
         const struct kap_str begin = s;
         struct kap_window found[SPAN_WINDOWS];
@@ -250,7 +290,8 @@ enum kap_status kap_windows_read(const json_t *json, enum kap_times form, struct
     if (!json_is_array(json))
         KAP_TRY(read_text(json, form, ret, &n, err));
     for (size_t i = 0; i < json_array_size(json); i++)
-        KAP_TRY(read_text(json_array_get(json, i), form == KAP_TIMES_MOMENTS ? form : KAP_TIMES_RANGES, ret, &n, err));
+        KAP_TRY(
+            read_text(json_array_get(json, i), form == KAP_TIMES_OPEN_RANGES ? KAP_TIMES_RANGES : form, ret, &n, err));
     *ret_n = n;
     return KAP_OK;
 }
@@ -261,11 +302,11 @@ static enum kap_status read_days(const json_t *v, unsigned *ret, struct kap_erro
         return kap_fail(err, KAP_EINVAL, "\"days\" must be a string");
     const struct kap_str text = v ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
     struct kap_str s = text;
-    const unsigned days = take_days(&s);
+    const unsigned days = take_monthly_days(&s);
     if (!is_at_end(s))
-        return kap_fail(err, KAP_EINVAL, "\"days\" are like \"mon-fri\" or \"sat,sun\", not \"%.*s\"",
+        return kap_fail(err, KAP_EINVAL, "\"days\" are like \"mon-fri\", \"sat,sun\" or \"2nd tue\", not \"%.*s\"",
                         KAP_STR_ARG(text));
-    *ret = days ? days : ALL_DAYS;
+    *ret = days ? days : KAP_WINDOW_WEEKDAYS;
     return KAP_OK;
 }
 
@@ -297,9 +338,12 @@ enum kap_status kap_window_read(const json_t *json, struct kap_window *ret, stru
 
 /* --- Writing and evaluating --- */
 
-/* Appends the days as a list with commas, beginning with Monday. */
+/* Appends the days as a list with commas, beginning with Monday. Their occurrences in the month come first. */
 static void add_days(const struct kap_window *w, struct kap_buf *out)
 {
+    for (int i = 0; i < OCCURRENCES; i++)
+        if (w->days >> (WEEK + i) & 1)
+            kap_buf_addf(out, "%s%c", occurrences[i].name, w->days >> (WEEK + i + 1) ? ',' : ' ');
     const size_t before = out->n;
     for (int i = 1; i <= 7; i++)
         if (w->days >> i % 7 & 1)
@@ -321,7 +365,7 @@ static void write_minute(struct kap_json *j, const char *key, int minute)
 void kap_window_json(const struct kap_window *w, struct kap_json *j)
 {
     kap_json_object(j);
-    if (w->days != ALL_DAYS) {
+    if (w->days != KAP_WINDOW_WEEKDAYS) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         add_days(w, &b);
         kap_json_member_str(j, "days", kap_buf_str(&b));
@@ -333,7 +377,7 @@ void kap_window_json(const struct kap_window *w, struct kap_json *j)
 
 void kap_window_text(const struct kap_window *w, struct kap_buf *ret)
 {
-    if (w->days != ALL_DAYS) {
+    if (w->days != KAP_WINDOW_WEEKDAYS) {
         add_days(w, ret);
         kap_buf_addc(ret, ' ');
     }
@@ -342,12 +386,24 @@ void kap_window_text(const struct kap_window *w, struct kap_buf *ret)
     add_minute(w->to_minute, ret);
 }
 
+/* Returns whether the window begins on the day of a local time. */
+static bool begins_on(const struct kap_window *w, int64_t local_ns)
+{
+    const struct kap_civil c = kap_civil(local_ns);
+    const unsigned wanted = w->days >> WEEK;
+    if (!(w->days >> c.weekday & 1))
+        return false;
+    return wanted == 0 || wanted >> (c.day - 1) / WEEK & 1 ||
+           (wanted >> LAST_OCCURRENCE && kap_civil(local_ns + WEEK * DAY_NS).month != c.month);
+}
+
 bool kap_window_contains(const struct kap_window *w, const struct kap_tz *tz, int64_t time_ns)
 {
-    const struct kap_civil c = kap_civil(time_ns + kap_tz_ahead_s(tz, time_ns) * KAP_S);
+    const int64_t local_ns = time_ns + kap_tz_ahead_s(tz, time_ns) * KAP_S;
+    const struct kap_civil c = kap_civil(local_ns);
     const int minute = c.hour * 60 + c.minute;
-    const bool today = w->days >> c.weekday & 1, yesterday = w->days >> (c.weekday + 6) % 7 & 1;
     if (w->from_minute < w->to_minute)
-        return today && minute >= w->from_minute && minute < w->to_minute;
-    return (today && minute >= w->from_minute) || (yesterday && minute < w->to_minute);
+        return minute >= w->from_minute && minute < w->to_minute && begins_on(w, local_ns);
+    return (minute >= w->from_minute && begins_on(w, local_ns)) ||
+           (minute < w->to_minute && begins_on(w, local_ns - DAY_NS));
 }

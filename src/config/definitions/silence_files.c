@@ -7,6 +7,7 @@
 #include "base/memory/mem.h"
 #include "base/time/clock.h"
 #include "base/time/gotime.h"
+#include "base/time/time_input.h"
 #include "config/definitions/silences.h"
 
 #include <strings.h>
@@ -59,7 +60,7 @@ static enum kap_status expand_windows(json_t *file, struct kap_error *err)
     size_t n = 0;
     if (!json_is_string(given) && !json_is_string(json_array_get(given, 0)))
         return KAP_OK;
-    if (kap_windows_read(given, KAP_TIMES_RANGES, windows, &n, err) != KAP_OK)
+    if (kap_windows_read(given, KAP_TIMES_MONTHLY_RANGES, windows, &n, err) != KAP_OK)
         return kap_wrap(err, "windows");
     kap_json_tree_init(&j, &tree);
     kap_json_array(&j);
@@ -67,6 +68,23 @@ static enum kap_status expand_windows(json_t *file, struct kap_error *err)
         kap_window_json(&windows[i], &j);
     kap_json_array_end(&j);
     json_object_set_new(file, "windows", kap_json_tree_done(&j));
+    return KAP_OK;
+}
+
+/* Converts "starts" and "expires" from local times such as "2027-03-13 22:00" to RFC 3339. Other texts are left to the
+ * reader of silences. */
+static enum kap_status expand_times(json_t *file, struct kap_error *err)
+{
+    static const char *const keys[] = { "starts", "expires" };
+    struct kap_tz *zone;
+    if (kap_tz_new(kap_json_get_str(file, "zone"), &zone, err) != KAP_OK)
+        return kap_wrap(err, "silence: \"zone\"");
+    for (size_t i = 0; i < KAP_COUNT(keys); i++) {
+        int64_t time_ns;
+        if (kap_parse_typed_time(kap_json_get_str(file, keys[i]), zone, &time_ns))
+            kap_json_set_time(file, keys[i], time_ns);
+    }
+    kap_tz_free(zone);
     return KAP_OK;
 }
 
@@ -81,16 +99,25 @@ static enum kap_status normalise_file(json_t *file, struct kap_str name, json_t 
     for (size_t i = 0; i < KEYS_NOT_IN_FILES; i++)
         if (json_object_get(file, silence_keys[i]))
             return kap_fail(err, KAP_EINVAL,
-                            "a silence in a file cannot have \"%s\": it has windows, and may end by \"expires\"",
+                            "a silence in a file cannot have \"%s\": it has windows, or starts and expires",
                             silence_keys[i]);
+    /* Its window tells a planned silence from one that somebody has just added, which `apply -prune` must keep. */
+    const bool is_for_one_date = !json_object_get(file, "windows") && json_object_get(file, "starts") &&
+                                 json_object_get(file, "expires");
+    if (is_for_one_date)
+        json_object_set_new(file, "windows", json_string("00:00-24:00"));
     KAP_TRY(expand_windows(file, err));
+    KAP_TRY(expand_times(file, err));
     if (!json_array_size(json_object_get(file, "windows")))
         return kap_fail(err, KAP_EINVAL,
-                        "only recurring silences have files: add a line like \"windows: sun 02:00-04:00\"");
+                        "only recurring and planned silences have files: add a line like \"windows: sun 02:00-04:00\", "
+                        "or both starts and expires");
     KAP_TRY(kap_silence_make(file, 0, &s, err));
-    *ret = encode_silence(&s);
+    const bool is_reversed = is_for_one_date && s.expires_ns <= s.starts_ns;
+    if (!is_reversed)
+        *ret = encode_silence(&s);
     kap_silence_done(&s);
-    return KAP_OK;
+    return is_reversed ? kap_fail(err, KAP_EINVAL, "silence: \"expires\" must be after \"starts\"") : KAP_OK;
 }
 
 /* Returns whether the YAML value of `key` is read as a string, which holds for all but the boolean keys. Otherwise the

@@ -1,5 +1,6 @@
 /* Recurring silences as files named silences/ID.yaml. A recurring silence mutes alerts in repeating time windows, such
- * as "sun 02:00-04:00". The files are read by `kapacitor apply`, and by the server from its load directory.
+ * as "sun 02:00-04:00". A file for one date has "starts" and "expires" instead, and gets a window of whole days. The
+ * files are read by `kapacitor apply`, and by the server from its load directory.
  *
  * The "file form" of a silence is the JSON object that the API returns for it, without "id" and "created". It is
  * canonical, so that a file can be compared with a stored silence. The caller owns the returned trees. All functions

@@ -3,6 +3,8 @@
 
 #include "alerts/silences/time_window.h"
 #include "base/memory/mem.h"
+#include "base/time/cron.h"
+#include "base/time/duration.h"
 
 static enum kap_status parse(struct kap_str text, enum kap_times form, struct kap_window *ret, size_t *n,
                              struct kap_error *err)
@@ -29,6 +31,15 @@ TEST(typed_forms)
         { KAP_TIMES_RANGES, "Sat 22:00 to Sun 6:00, wed 1:00-2:00", "sat 22:00-24:00|sun 00:00-06:00|wed 01:00-02:00" },
         { KAP_TIMES_RANGES, "fri 24:00 - mon 00:00", "sat,sun 00:00-24:00" },
         { KAP_TIMES_RANGES, "mon 08:00 - mon 18:00", "mon 08:00-18:00" },
+        { KAP_TIMES_MONTHLY_RANGES, "Second Tuesday 22:00-02:00", "2nd tue 22:00-02:00" },
+        { KAP_TIMES_MONTHLY_RANGES, "last and 1ST sat-sun 1:00-2:00, fri 2:00-3:00",
+          "1st,last sat,sun 01:00-02:00|fri 02:00-03:00" },
+        { KAP_TIMES_MONTHLY_RANGES, "1:00-2:00", "01:00-02:00" },
+        { KAP_TIMES_MONTHLY_RANGES, "2nd 01:00-02:00", NULL },
+        { KAP_TIMES_MONTHLY_RANGES, "6th tue 01:00-02:00", NULL },
+        { KAP_TIMES_MONTHLY_RANGES, "2nd tue 22:00 - wed 02:00", NULL },
+        { KAP_TIMES_MONTHLY_RANGES, "1st mon, 3rd fri 01:00-02:00", NULL },
+        { KAP_TIMES_RANGES, "2nd tue 01:00-02:00", NULL },
         { KAP_TIMES_RANGES, "mon 18:00", NULL },
         { KAP_TIMES_OPEN_RANGES, "mon 09:00 17:00", NULL },
         { KAP_TIMES_OPEN_RANGES, "09:00, 17:00", NULL },
@@ -196,6 +207,35 @@ static void check_range_of_days(struct kap_random *r)
 TEST(a_range_over_several_days_has_exactly_its_hours)
 {
     for_seeds(1000, check_range_of_days);
+}
+
+/* Cron expressions have their own code for such days. */
+static void check_day_of_month(struct kap_random *r)
+{
+    static const char *const occurrences[] = { "1st", "second", "3rd", "fourth", "5th", "last" };
+    static const char *const suffixes[] = { "#1", "#2", "#3", "#4", "#5", "L" };
+    const size_t nth = kap_random_below(r, KAP_COUNT(occurrences));
+    const char *day = ONE_OF(r, "mon", "tue", "wed", "thu", "fri", "sat", "sun");
+    KAP_AUTO_FREE char *text = kap_asprintf("%s %s 23:00-01:00", occurrences[nth], day);
+    KAP_AUTO_FREE char *expression = kap_asprintf("0 23 * * %s%s", day, suffixes[nth]);
+    const int64_t from_ns = (int64_t)kap_random_below(r, 40000) * 24 * KAP_HOUR + 12 * KAP_HOUR;
+    struct kap_window windows[KAP_WINDOWS_MAX];
+    struct kap_cron *cron;
+    struct kap_error err;
+    int64_t begins_ns = 0;
+    size_t n;
+    OK(parse(kap_str(text), KAP_TIMES_MONTHLY_RANGES, windows, &n, &err), &err);
+    OK(kap_cron_parse(kap_str(expression), &cron, &err), &err);
+    assert_true(kap_cron_next(cron, NULL, from_ns, &begins_ns));
+    kap_cron_free(cron);
+    for (int64_t ns = from_ns; ns < begins_ns + 8 * 24 * KAP_HOUR; ns += KAP_HOUR)
+        if (kap_window_contains(windows, NULL, ns) != (ns >= begins_ns && ns < begins_ns + 2 * KAP_HOUR))
+            fail_msg("\"%s\" is wrong at %lld s", text, (long long)(ns / KAP_S));
+}
+
+TEST(a_day_such_as_the_second_tuesday_has_exactly_its_hours)
+{
+    for_seeds(300, check_day_of_month);
 }
 
 int main(void)
