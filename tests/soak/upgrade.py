@@ -320,6 +320,22 @@ class Upgrade(unittest.TestCase):
                 return re.findall(r'in (\[\w+\] [\w, -]+): give all', member.client('kapacitor-ctl', 'status', check=False)[1])
             wait_equal('the keys that differ', list_differences, ['[task] forget-groups-after'], 60)
 
+    def test_what_an_old_member_cannot_read_is_refused_until_it_is_upgraded(self):
+        self.begin()
+        members = self.cluster.members
+        requests = [('PUT', '/kapacitor/v1/alerts/heartbeats/backup', {'cron': '@daily', 'topic': 't'}),
+                    ('POST', '/kapacitor/v1/alerts/silences', {'topic': 'patched', 'windows': [{'days': '2nd tue'}]})]
+        for member in members:
+            member.stop()
+            member.build = BUILD
+            member.start()
+            for request in requests:
+                if member is members[-1]:
+                    wait_for('it is accepted', lambda: members[0].request(*request)[0] == 200, 60)
+                else:
+                    wait_for('it is refused', lambda: 'once all members are upgraded' in member.request(*request)[1], 60)
+                    self.assertEqual(member.get('/alerts/heartbeats')['heartbeats'] + member.get('/alerts/silences')['silences'], [])
+
     def test_the_way_back_from_half_way(self):
         """The cluster keeps running, and keeps what has happened since the copies were made."""
         site = self.begin_site()

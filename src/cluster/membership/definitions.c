@@ -7,6 +7,7 @@
 #include "base/memory/mem.h"
 #include "base/threads/lock.h"
 #include "base/daemon/quarantine.h"
+#include "cluster/membership/rolling_upgrade.h"
 #include "config/definitions/users.h"
 
 struct kap_catalog_definitions {
@@ -194,6 +195,7 @@ static enum kap_status store_put(void *ctx, enum kap_definition_kind kind, struc
 {
     struct change c = { .d = ctx, .kind = kind, .id = id, .json = json, .err = err };
     c.is_configuration = kap_actor() && kap_actor()->is_configuration;
+    KAP_TRY(kap_cluster_check_members_can_read(c.d->cluster, kind, json, err));
     return run_change(&c);
 }
 

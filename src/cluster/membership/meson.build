@@ -16,4 +16,5 @@ sources += files(
     'http_client.c',
     'member_file.c',
     'peers.c',
+    'rolling_upgrade.c',
 )

@@ -27,7 +27,7 @@ enum { KAP_IP_BYTES = 46 }; /* Buffer size for an IP address as text, including 
  * changes. A change that members of the previous release would misread gets the next number; kap_rpc_net_version()
  * returns the version of a member. A cluster accepts only this release and the previous one, so the minimum is the
  * latest version of KAP_RPC_PREVIOUS_RELEASE. */
-enum { KAP_RPC_PROTOCOL_MIN = 9, KAP_RPC_PROTOCOL_MAX = 9 };
+enum { KAP_RPC_PROTOCOL_MIN = 9, KAP_RPC_PROTOCOL_MAX = 10 };
 #define KAP_RPC_PREVIOUS_RELEASE "0.7.0"
 /* The version of the frame format, the size of a header, and the largest size of a body. */
 enum { KAP_RPC_VERSION = 1, KAP_RPC_HEADER_BYTES = 16, KAP_RPC_FRAME_BYTES = 32 << 20 };

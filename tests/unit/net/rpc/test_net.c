@@ -644,13 +644,13 @@ TEST_WITH(test_other_versions_are_understood_or_refused_clearly, set_up, tear_do
     } cases[] = {
         { 6, 9, 9, NULL }, /* the versions of Kapacitor 0.7.0 */
         { 1, 10, KAP_RPC_PROTOCOL_MAX, NULL },
-        { 10, 11, 0,
-          "no common protocol version: Kapacitor 1.2.3 supports 10 to 11, Kapacitor " KAP_VERSION
-          " supports 9 to 9; see docs/operation/upgrade.md" },
+        { 11, 12, 0,
+          "no common protocol version: Kapacitor 1.2.3 supports 11 to 12, Kapacitor " KAP_VERSION
+          " supports 9 to 10; see docs/operation/upgrade.md" },
         { 3, 2, 0, "hello has a bad identity" },
         { 6, 8, 0,
           "no common protocol version: Kapacitor 1.2.3 supports 6 to 8, Kapacitor " KAP_VERSION
-          " supports 9 to 9; upgrade member by member to 0.7.0 first, or stop all members and upgrade them together; "
+          " supports 9 to 10; upgrade member by member to 0.7.0 first, or stop all members and upgrade them together; "
           "see docs/operation/upgrade.md" },
     };
     const char *const told = cases[2].refusal; /* for the log */
