@@ -12,6 +12,7 @@
 #include "base/numbers/uuid.h"
 #include "base/threads/lock.h"
 #include "base/time/duration.h"
+#include "history/responses.h"
 
 #include <stdio.h>
 
@@ -209,7 +210,7 @@ static int64_t get_time(struct kap_reader *r, int64_t from_ns)
 enum { LEVEL_BITS = 2, LEVEL_MASK = 3, SILENCED = 1 << 6, IS_ACKNOWLEDGED = 1 << 7 };
 /* One byte of a DELIVERY entry has the level in two bits, and these flags. HAS_DETAILS means that the number of
  * attempts, the status, the response and the error end the entry. */
-enum { SENT = 1 << 2, HAS_DETAILS = 1 << 3 };
+enum { SENT = 1 << 2, HAS_DETAILS = 1 << 3, HAS_REOPENED = 1 << 4 };
 
 void kap_history_blocks_add_change(struct kap_history_blocks *h, const struct kap_listed_alert *a, bool silenced,
                                    int64_t at_ns)
@@ -247,7 +248,8 @@ void kap_history_blocks_add_delivery(struct kap_history_blocks *h, const struct 
     prepare_block(h, at_ns, d->time_ns);
     const uint32_t handler = get_handler_entry(h, d);
     char *to = kap_put_str(kap_put_u64(begin_entry(h, DELIVERY, max_bytes), handler), d->event);
-    *to++ = (char)(d->level | (d->sent ? SENT : 0) | (has_details ? HAS_DETAILS : 0));
+    *to++ = (char)(d->level | (d->sent ? SENT : 0) | (has_details ? HAS_DETAILS : 0) |
+                   (d->has_reopened ? HAS_REOPENED : 0));
     to = put_time(put_time(put_time(to, at_ns, h->first_ns), d->time_ns, h->data_ns), d->since_ns, at_ns);
     to = kap_put_str(kap_put_i64(to, last->took_ns), d->message);
     if (has_details) {
@@ -374,6 +376,7 @@ static bool read_delivery(const struct block_reader *ch, struct kap_reader *name
         return true;
     d.level = (enum kap_level)(result & LEVEL_MASK);
     d.sent = result & SENT;
+    d.has_reopened = result & HAS_REOPENED;
     d.time_ns = get_time(body, ch->data_ns);
     d.since_ns = get_time(body, d.last.at_ns);
     d.last.took_ns = kap_get_i64(body, "duration");
@@ -596,7 +599,7 @@ static void select_from_block(struct selection *s, struct kap_str record, struct
 }
 
 /* Appends to `out` a record with the selected entries of `record`, which is a block or a legacy record. Returns false
- * if none was selected. */
+ * if none was selected. Acknowledgements and handovers go with the changes, as every member records both itself. */
 static bool select_entries(struct selection *s, struct kap_str record, struct kap_buf *out)
 {
     static const struct kap_history_query all = { .to_ns = INT64_MAX };
@@ -604,6 +607,8 @@ static bool select_entries(struct selection *s, struct kap_str record, struct ka
         select_from_block(s, record, out);
         return s->has_any;
     }
+    if (kap_response_is_record(record))
+        s->has_any = s->kind == CHANGE && (!s->keep || s->keep(s->ctx, kap_str_hash(record)));
     (void)kap_history_read_legacy(&(struct kap_history_reader){ &all, s, select_legacy_change, select_legacy_delivery },
                                   0, record);
     kap_buf_add(out, record);

@@ -56,6 +56,8 @@ struct kap_recorded_delivery {
     uint64_t attempts;
     /* The delivery succeeded. Otherwise it was given up. */
     bool sent;
+    /* The delivery has closed the alert's incident at a paging service, and has opened a new one. */
+    bool has_reopened;
     /* The last attempt. */
     struct kap_attempt_result last;
     /* ID of the cluster member that made the delivery, or "" if it is from this member's own records. */

@@ -32,13 +32,13 @@ enum { RECORD_VERSION = 2 };
 /* A length byte with this value says that a string with a full-size length follows. */
 enum { LONG_STRING = 255 };
 
-/* The kinds of records that this file writes; the kind follows the version. Kinds 1 and 2 are in legacy_records.c.
+/* The kinds of records that this file writes; the kind follows the version. Kinds 1 and 2 are in legacy_records.c, and
+ * kind 7 is in responses.c.
  * - NOTE: a line of the server's log about the cluster.
  * - ALERT_COUNTS: one part of the saved statistics of tasks (alert_counts.h).
  * - LOCATED_ALERT: an open alert with the locations of its host, which are tag values such as site=ams (locator.h).
- * - NOTIFIED_TASK: the ID of a task about which a notification was sent to people.
- * - RESPONSE: the JSON text of an acknowledgement or a handover (responses.h). */
-enum record { NOTE = 3, ALERT_COUNTS = 4, LOCATED_ALERT = 5, NOTIFIED_TASK = 6, RESPONSE = 7 };
+ * - NOTIFIED_TASK: the ID of a task about which a notification was sent to people. */
+enum record { NOTE = 3, ALERT_COUNTS = 4, LOCATED_ALERT = 5, NOTIFIED_TASK = 6 };
 enum { NOTES_MAX = 256 }; /* Maximum number of records that wait to be written. Further ones are dropped. */
 
 /* Log lines about the cluster and responses that are not in the journal yet. They are queued because the threads that
@@ -399,27 +399,39 @@ void kap_history_add_response(struct kap_history *h, struct kap_str definition)
     if (!kap_response_is_defined_by(definition))
         return;
     KAP_AUTO_BUF struct kap_buf record = { 0 };
-    struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
-    kap_snap_byte(&w, RESPONSE);
-    kap_buf_add(&record, definition);
+    kap_response_write_record(definition, &record);
     queue_record(h, &record);
 }
 
-static bool read_response(void *search, int64_t time_ns, struct kap_str record)
+struct response_reader {
+    void *ctx;
+    void (*fn)(void *ctx, const struct kap_silence *s);
+};
+
+static bool read_response(void *ctx, int64_t time_ns, struct kap_str record)
 {
-    struct kap_snap r;
-    if (kap_snap_reader_since(&r, record, 1, RECORD_VERSION, NULL) == KAP_OK && kap_snap_get_byte(&r) == RESPONSE)
-        kap_response_search_examine(search, r.in);
+    const struct response_reader *rd = ctx;
+    struct kap_silence s;
+    if (kap_response_read_record(record, &s)) {
+        rd->fn(rd->ctx, &s);
+        kap_silence_done(&s);
+    }
     return true;
+}
+
+void kap_history_each_response(struct kap_history *h, int64_t from_ns,
+                               void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)
+{
+    write_notes(h);
+    if (h->journal)
+        kap_journal_read_newest(&h->journal, 1, from_ns, read_response, &(struct response_reader){ ctx, fn });
 }
 
 void kap_history_read_responses(struct kap_history *h, const struct kap_history_query *q,
                                 void (*fn)(void *ctx, const struct kap_recorded_response *r), void *ctx)
 {
     struct kap_response_search search = { q, fn, ctx, kap_map_new() };
-    write_notes(h);
-    if (h->journal)
-        kap_journal_read_newest(&h->journal, 1, q->from_ns, read_response, &search);
+    kap_history_each_response(h, q->from_ns, kap_response_search_examine, &search);
     kap_map_free(search.reported);
 }
 
@@ -606,6 +618,7 @@ static void record_outcome(struct kap_history *h, const struct kap_dispatch_atte
                                              .since_ns = o->arrived_ns,
                                              .attempts = o->attempts,
                                              .sent = o->verdict == KAP_SENT,
+                                             .has_reopened = t->has_closed_incident,
                                              .last = { .at_ns = at_ns,
                                                        .took_ns = t->took_ns,
                                                        .status = (int)t->status,

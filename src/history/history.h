@@ -90,6 +90,9 @@ void kap_history_read(struct kap_history *h, const struct kap_history_query *q, 
 /* Calls `fn` with the responses to the alert with the query's event ID, topic and range, newest first. */
 void kap_history_read_responses(struct kap_history *h, const struct kap_history_query *q,
                                 void (*fn)(void *ctx, const struct kap_recorded_response *r), void *ctx);
+/* Calls `fn` with each acknowledgement and handover that was recorded since `from_ns`. One may occur several times. */
+void kap_history_each_response(struct kap_history *h, int64_t from_ns,
+                               void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
 /* Calls `fn` with the stored log lines about the cluster, newest first, until it returns false. */
 void kap_history_read_notes(struct kap_history *h, bool (*fn)(void *ctx, const struct kap_history_note *n), void *ctx);
 /* Calls `fn` with the texts of the notifications that match the query, newest first, until it returns false. */

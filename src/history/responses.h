@@ -20,7 +20,14 @@ struct kap_response_search {
 
 /* Returns whether the JSON text is that of an acknowledgement or a handover. */
 bool kap_response_is_defined_by(struct kap_str definition);
-/* Reports the response with this JSON text, if it matches the search and was not reported yet. */
-void kap_response_search_examine(const struct kap_response_search *search, struct kap_str definition);
+/* Appends the journal record of the response with this JSON text. It is equal on all members. */
+void kap_response_write_record(struct kap_str definition, struct kap_buf *out);
+/* Returns whether a journal record is that of a response. */
+bool kap_response_is_record(struct kap_str record);
+/* Reads the silence in a journal record, for the caller to free with kap_silence_done(). Returns false for any other
+ * record. */
+bool kap_response_read_record(struct kap_str record, struct kap_silence *ret);
+/* Reports the response, if it matches the struct kap_response_search in `ctx` and was not reported yet. */
+void kap_response_search_examine(void *ctx, const struct kap_silence *s);
 
 #endif

@@ -67,6 +67,7 @@ static struct kap_recorded_delivery delivery(const struct sample *s, int i)
                                            .since_ns = NOW + i * KAP_MS - 3,
                                            .attempts = i % 2 ? 1 : 3,
                                            .sent = i % 5 != 0,
+                                           .has_reopened = i >= 20 && i % 3 == 0, /* Old records lack it. */
                                            .last = { .at_ns = NOW + i * KAP_MS,
                                                      .took_ns = 17 + i,
                                                      .status = i % 2 ? 0 : 503,
@@ -123,7 +124,8 @@ static bool see_delivery(void *ctx, const struct kap_recorded_delivery *d)
     same(d->message, want.message);
     same(d->last.answer, want.last.answer);
     same(d->last.error, want.last.error);
-    assert_true(d->level == want.level && d->sent == want.sent && d->attempts == want.attempts);
+    assert_true(d->level == want.level && d->sent == want.sent && d->has_reopened == want.has_reopened &&
+                d->attempts == want.attempts);
     assert_true(d->time_ns == want.time_ns && d->since_ns == want.since_ns && d->last.at_ns == want.last.at_ns);
     assert_true(d->last.took_ns == want.last.took_ns && d->last.status == want.last.status);
     kap_tags_unref(s.tags);

@@ -18,7 +18,7 @@ struct kap_page_finder {
 
 /* Tracks the deliveries of an alert to a paging service. The service pages once for each level, but is also sent
  * acknowledgements and repetitions. The history is read backwards, so a delivery is known to be a page only when the
- * one before it has another level. */
+ * one before it has another level, unless it has reopened the incident. */
 struct service_alert {
     /* The delivery that was read last, and its level. The level is OK if it cannot be a page. */
     struct kap_sent_page candidate;
@@ -91,7 +91,9 @@ void kap_page_finder_add(struct kap_page_finder *f, const struct kap_recorded_de
     if (alert->level != KAP_LEVEL_OK && alert->level != d->level)
         f->fn(f->ctx, &alert->candidate);
     page.event = alert->candidate.event;
-    *alert = (struct service_alert){ page, is_page ? d->level : KAP_LEVEL_OK };
+    if (is_page && d->has_reopened)
+        f->fn(f->ctx, &page);
+    *alert = (struct service_alert){ page, is_page && !d->has_reopened ? d->level : KAP_LEVEL_OK };
 }
 
 void kap_page_finder_finish(struct kap_page_finder *f)

@@ -1,6 +1,7 @@
 /* Decides which deliveries of the history are pages, for all counts that users see. A *page* is a message about open
  * alerts that was sent to a contact of a person, to a phone or to a paging service. Recoveries do not count, and a
- * message about ten alerts counts once. At a paging service each level of an alert counts once.
+ * message about ten alerts counts once. At a paging service each level of an alert counts once, and so does each
+ * further incident that is opened for it.
  *
  * Threads: a finder is used by one thread. */
 #ifndef KAP_API_CONSOLE_PAGE_FINDER_H
