@@ -2,6 +2,7 @@ sources += files(
     'alert_db.c',
     'backup_alerts.c',
     'backup_audit.c',
+    'backup_history.c',
     'catalog_db.c',
     'damage.c',
     'db.c',

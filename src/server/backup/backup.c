@@ -13,6 +13,7 @@
 #include "cluster/alerts/alerts.h"
 #include "cluster/membership/cluster.h"
 #include "cluster/membership/member_file.h"
+#include "server/backup/history.h"
 #include "storage/alert_db.h"
 #include "storage/backup_alerts.h"
 #include "storage/backup_audit.h"
@@ -92,16 +93,21 @@ static enum kap_status write_backup(struct kap_cluster *c, struct kap_alerts *a,
 
 /* Makes a backup in a temporary directory below `parent`, and returns a descriptor of the file, which is already
  * unlinked. Only this user can read the directory, because definitions contain secrets. */
-static enum kap_status make_backup_in(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
-                                      const char *parent, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
+static enum kap_status make_backup_in(const struct kap_api *api, const char *parent, bool needs_history, int *ret_fd,
+                                      uint64_t *ret_bytes, struct kap_error *err)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/backup-XXXXXX", parent);
     if (mkdtemp(folder) == NULL)
         return kap_fail(err, KAP_EIO, "cannot make a folder in %s: %s", parent, strerror(errno));
     KAP_AUTO_FREE char *path = kap_asprintf("%s/catalog.db", folder), *journal = kap_asprintf("%s-journal", path);
-    enum kap_status st = write_backup(c, a, path, err);
-    if (st == KAP_OK && kap_audit_journal(audit))
-        st = kap_backup_audit_write(path, kap_audit_journal(audit), err);
+    enum kap_status st = write_backup(api->cluster, api->alerts, path, err);
+    if (st == KAP_OK && kap_audit_journal(api->audit))
+        st = kap_backup_audit_write(path, kap_audit_journal(api->audit), err);
+    if (st == KAP_OK && kap_backup_add_history(path, api->history, err) != KAP_OK) {
+        st = needs_history ? KAP_EIO : KAP_OK;
+        if (!needs_history)
+            kap_log(KAP_LOG_WARN, "store", "the backup lacks the history of alerts", kap_kv_s("err", err->msg));
+    }
     if (st == KAP_OK)
         st = open_backup(path, ret_fd, ret_bytes, err);
     unlink(journal);
@@ -111,14 +117,14 @@ static enum kap_status make_backup_in(struct kap_cluster *c, struct kap_alerts *
 }
 
 /* Makes a backup in the data directory, or else in the system's temporary directory. The fallback matters because a
- * backup is needed most when the disk of the data directory is full or failing. */
-static enum kap_status make_backup(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
-                                   const char *data_dir, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
+ * backup is needed most when the disk of the data directory is full or failing. For the same reason, the backup goes
+ * without the history if that fits nowhere. */
+static enum kap_status make_backup(const struct kap_api *api, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
 {
     const char *temporary = getenv("TMPDIR");
-    if (make_backup_in(c, a, audit, data_dir, ret_fd, ret_bytes, err) == KAP_OK)
+    if (make_backup_in(api, api->data_dir, true, ret_fd, ret_bytes, err) == KAP_OK)
         return KAP_OK;
-    return make_backup_in(c, a, audit, temporary && *temporary ? temporary : "/tmp", ret_fd, ret_bytes, err);
+    return make_backup_in(api, temporary && *temporary ? temporary : "/tmp", false, ret_fd, ret_bytes, err);
 }
 
 /* --- restoring a backup --- */
@@ -307,6 +313,7 @@ enum kap_status kap_backup_finish_restore(const struct kap_backup_restore_option
     if (r->restores_alerts)
         KAP_TRY(restore_alerts(r->data_dir, is_own, err));
     kap_backup_alerts_drop(r->data_dir);
+    kap_backup_restore_history(catalog, r);
     KAP_TRY(restore_audit(r, catalog, err));
     return delete_membership(catalog, is_own, &present, err);
 }
@@ -339,7 +346,7 @@ static void send_backup(void *ctx, struct kap_request *rq)
     struct kap_error err;
     uint64_t size;
     int fd;
-    const enum kap_status st = make_backup(api->cluster, api->alerts, api->audit, api->data_dir, &fd, &size, &err);
+    const enum kap_status st = make_backup(api, &fd, &size, &err);
     if (st != KAP_OK) {
         kap_reply_failure(rq, st, &err);
         return;
