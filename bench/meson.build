@@ -1,4 +1,4 @@
-foreach name : ['parse', 'tasks', 'lambda', 'alerts', 'checkpoint', 'replay', 'floor', 'scale', 'numbers']
+foreach name : ['parse', 'tasks', 'lambda', 'alerts', 'checkpoint', 'replay', 'floor', 'scale', 'numbers', 'year_of_alerts']
     program = executable('bench-' + name, name + '.c', dependencies: kap)
     if name in ['parse', 'tasks'] # their instructions are counted
         check_programs += program

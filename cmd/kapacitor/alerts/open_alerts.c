@@ -28,9 +28,11 @@
 static const char *by, *to, *ack_duration, *note, *state, *at, *last;
 static const char *raised_level, *details;
 static const char *report_from, *report_zone;
-static bool no_data, dry_run;
+static bool no_data, dry_run, is_csv;
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "by", &by, "Who does it. ack needs it without authentication." },
+    { KAP_FLAG_STRING, "by", &by,
+      "Who does it. ack needs it without authentication. With report: adds the range up by team, rule, person or "
+      "week." },
     { KAP_FLAG_STRING, "to", &to,
       "With ack: hands the alerts over to this person, who is notified. With report: the end. Default: now." },
     { KAP_FLAG_STRING, "for", &ack_duration,
@@ -48,6 +50,7 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "from", &report_from, "The beginning, such as 'mon 09:00' or 2027-01-04, instead of -last." },
     { KAP_FLAG_STRING, "zone", &report_zone,
       "Such as Europe/Berlin. Default: yours for times, and UTC for days and nights." },
+    { KAP_FLAG_BOOL, "csv", &is_csv, "Prints the table of -by for a spreadsheet. Default: that of teams." },
     { KAP_FLAG_BOOL, "no-data", &no_data, "Selects all alerts whose data have stopped. The arguments are a filter." },
     { KAP_FLAG_BOOL, "dry-run", &dry_run, "Only shows what would be retired." },
     KAP_JSON_FLAG,
@@ -463,7 +466,7 @@ static int print_report(struct kap_client *c, char **words, size_t n)
     KAP_AUTO_BUF struct kap_buf filter = { 0 };
     write_filter(words, n, &filter);
     return kap_alerts_print_report(
-        c, &(struct kap_report_flags){ last, report_from, to, report_zone, filter.n ? filter.p : NULL });
+        c, &(struct kap_report_flags){ last, report_from, to, report_zone, filter.n ? filter.p : NULL, by, is_csv });
 }
 
 static int run_alerts(struct kap_client *c, const struct kap_command *self, char **args, size_t n)

@@ -3,6 +3,7 @@
  * of -zone, or else in the user's. */
 #include "alerts/report.h"
 
+#include "alerts/figures.h"
 #include "alerts/incidents.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -261,6 +262,16 @@ static void format_report(const json_t *response, const struct kap_report_flags 
     }
 }
 
+static void format_figures(const json_t *response, const struct kap_report_flags *flags, const struct kap_tz *zone,
+                           struct kap_buf *out)
+{
+    add_range(out, response, zone);
+    add_gaps(out, response, flags, &(struct report_clock){ zone, get_time(response, "time") });
+    kap_figures_format(response, flags->by, out);
+    kap_buf_addf(out, "\nWeeks and nights are those of %s. Night is from 22:00 to 07:00.\n",
+                 flags->zone ? flags->zone : "UTC");
+}
+
 static void add_parameter(struct kap_buf *path, const char *name, const char *value)
 {
     if (!value)
@@ -290,18 +301,26 @@ static int print_report(struct kap_client *c, const struct kap_report_flags *fla
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
     struct kap_error err;
     json_t *response;
-    kap_buf_adds(&path, "/alerts/report");
+    kap_buf_adds(&path, flags->by || flags->is_csv ? "/alerts/report/figures" : "/alerts/report");
+    if (flags->is_csv)
+        add_parameter(&path, "csv", flags->by ? flags->by : "team");
     add_parameter(&path, "last", flags->last);
     add_parameter(&path, "filter", flags->filter);
     add_parameter(&path, "zone", flags->zone);
     if (add_time_parameter(&path, "from", flags->from, zone, &err) != KAP_OK ||
         add_time_parameter(&path, "to", flags->to, zone, &err) != KAP_OK)
         return kap_command_usage_error(err.msg);
+    if (flags->is_csv)
+        return kap_client_call(c, "GET", path.p, NULL, &out, &err) == KAP_OK ? kap_command_print(&out)
+                                                                             : kap_program_report_error(&err);
     if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
         return kap_program_report_error(&err);
     if (kap_command_json)
         return kap_command_print_json(response);
-    format_report(response, flags, zone, &out);
+    if (flags->by)
+        format_figures(response, flags, zone, &out);
+    else
+        format_report(response, flags, zone, &out);
     json_decref(response);
     return kap_command_print(&out);
 }
@@ -310,6 +329,10 @@ int kap_alerts_print_report(struct kap_client *c, const struct kap_report_flags 
 {
     struct kap_tz *zone = NULL;
     struct kap_error err;
+    if (flags->by && !kap_figures_have_table(flags->by))
+        return kap_command_usage_error("-by must be team, rule, person or week");
+    if (flags->is_csv && kap_command_json)
+        return kap_command_usage_error("only one of -csv and -json can be given");
     if (flags->zone && kap_tz_new(kap_str(flags->zone), &zone, &err) != KAP_OK)
         return kap_command_usage_error(err.msg);
     const int code = print_report(c, flags, zone ? zone : &kap_tz_local);

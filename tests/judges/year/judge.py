@@ -1,6 +1,6 @@
 """Compares the pages and the open alerts with the problems that were planted."""
 import math
-from collections import defaultdict
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -55,6 +55,15 @@ def assign_pages(problems: list[Problem], pages: list[Page]) -> dict[str, list[P
             else:
                 needless[f'{alert} paged again for one {problem.kind}'].append(page)
     return needless
+
+
+def judge_figures(pages: list[Page], figures: dict[str, Any], verdict: Verdict) -> None:
+    """Compares the pages in a member's report with those that the receivers have counted."""
+    reported = Counter({row['name']: row['pages'] for row in figures['people']})
+    reported[PAGERDUTY] = figures['total']['pages'] - reported.total()
+    received = Counter(page.receiver for page in pages)
+    if reported != received:
+        verdict.find('miscounted', f'the report has {dict(+reported)}, but the receivers got {dict(received)}')
 
 
 def judge_year(problems: list[Problem], pages: list[Page], open_alerts: list[dict[str, Any]], verdict: Verdict) -> None:

@@ -11,7 +11,7 @@ from verdict import Verdict
 
 from . import gaps
 from .clock import DAY, HOUR, MINUTE, Clock
-from .judge import Problem, judge_year
+from .judge import Problem, judge_figures, judge_year
 from .plan import EVENTS_A_YEAR, FIRST_HOSTS, START, TEAMS, Event, describe_time, make_plan
 from .site import Host, Site
 
@@ -316,6 +316,8 @@ def play(options: argparse.Namespace, case: str, without: set[str], folder: Path
         clock.run_until(START)
         year.play([event for event in make_plan(int(case), options.weeks) if event.kind not in without], options.weeks)
         judge_year(year.problems, site.pages, [alert for member in site.members for alert in site.list_open_alerts(member)], verdict)
+        for member in site.members:
+            judge_figures(site.pages, site.get_figures(member), verdict)
         for text in year.stale:
             verdict.find('stale', text)
         site.stop()

@@ -144,6 +144,9 @@ class Site:
     def list_open_alerts(self, member: Member | None = None) -> list[dict[str, Any]]:
         return json.loads(self.call(member or self.members[0], 'GET', '/alerts/events?limit=1000'))['events']
 
+    def get_figures(self, member: Member) -> dict[str, Any]:
+        return json.loads(self.call(member, 'GET', '/alerts/report/figures?last=400d'))
+
     def acknowledge(self, alert: dict[str, Any]) -> None:
         request = {'by': PEOPLE[0], 'if-free': True, 'alerts': [{'topic': alert['topic'], 'id': alert['id']}]}
         self.call(self.members[0], 'POST', '/alerts/take', request)

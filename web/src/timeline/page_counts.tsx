@@ -14,12 +14,15 @@ export const describePages = (counts: Counts): string => `${pluralize(counts.pag
 
 const findMostPages = (days: Counts[]): number => Math.max(1, ...days.map(({ pages }) => pages))
 
-function DayChart({ days }: Pick<IncidentReport, 'days'>) {
+/* Each of `days` has the pages of the period that begins on it. */
+type ChartProps = Pick<IncidentReport, 'days'> & { period: 'day' | 'week' }
+
+function PageBars({ days, period }: ChartProps) {
   const most = findMostPages(days)
   const toHeight = (pages: number) => ({ height: pages ? `max(2px, ${(100 * pages) / most}%)` : 0 })
   const daysPerLabel = Math.ceil(days.length / MAX_LABELS)
   return (
-    <ol class="page-days" aria-label="Pages by day">
+    <ol class="page-days" aria-label={`Pages by ${period}`}>
       {days.map((counts, i) => {
         const day = formatWallDay(Date.parse(counts.day))
         const text = `${day}: ${describePages(counts)}`
@@ -39,6 +42,18 @@ function DayChart({ days }: Pick<IncidentReport, 'days'>) {
   )
 }
 
+export function PageChart({ days, period }: ChartProps) {
+  return (
+    <>
+      <PageBars days={days} period={period} />
+      <p class="muted">
+        <i class="swatch by-day" /> By day <i class="swatch by-night" /> At night, 22:00 to 07:00. The highest bar is{' '}
+        {pluralize(findMostPages(days), 'page')}. Recoveries and messages to team chats do not count.
+      </p>
+    </>
+  )
+}
+
 export function PageCounts({ report: { days, receivers } }: { report: IncidentReport }) {
   if (!receivers.length) return null
   return (
@@ -46,11 +61,7 @@ export function PageCounts({ report: { days, receivers } }: { report: IncidentRe
       <Section title="Pages" count={receivers.reduce((sum, { pages }) => sum + pages, 0)} />
       <div class="split">
         <div class="pane padded">
-          <DayChart days={days} />
-          <p class="muted">
-            <i class="swatch by-day" /> By day <i class="swatch by-night" /> At night, 22:00 to 07:00. The highest bar is{' '}
-            {pluralize(findMostPages(days), 'page')}. Recoveries and messages to team chats do not count.
-          </p>
+          <PageChart days={days} period="day" />
         </div>
         <div class="pane">
           <table class="data-table page-receivers" aria-label="Pages by person">

@@ -1,4 +1,4 @@
-/* The controls that select the range and the filter of the timeline. Both are kept in the URL, under the names that the API has. */
+/* The controls that select the view, the range and the filter of the timeline. They are kept in the URL, under the names that the API has. */
 
 import { Button } from '../components/button'
 import { FilterInput } from '../components/filter_input'
@@ -6,12 +6,20 @@ import { navigate, route, withQuery } from '../lib/router'
 import { createTimeZone, fromInputValue, getBrowserZone, toInputValue } from '../oncall/time_zone'
 
 const PERIODS = ['12h', '24h', '3d', '7d', '30d']
+const PERIODS_OF_FIGURES = ['7d', '30d', '90d', '365d']
 
 /* Returns the selection. Its `last` is empty if the range has a beginning of its own. */
 export function useReportSelection() {
   const { query } = route.use()
   const [from = '', to = ''] = ['from', 'to'].map((name) => query.get(name) ?? '').map((time) => (Date.parse(time) ? time : ''))
-  return { last: from ? '' : (query.get('last') ?? '12h'), from, to, filter: query.get('filter') ?? '' }
+  const showsFigures = query.get('view') === 'figures'
+  return {
+    showsFigures,
+    last: from ? '' : (query.get('last') ?? (showsFigures ? '30d' : '12h')),
+    from,
+    to,
+    filter: query.get('filter') ?? ''
+  }
 }
 
 export function ReportRange() {
@@ -37,9 +45,13 @@ export function ReportRange() {
   )
   return (
     <div class="filters report-range">
+      <span class="segments">
+        <Button label="Incidents" pressed={!selection.showsFigures} onClick={() => select({ view: '', last: '' })} />
+        <Button label="Figures" pressed={selection.showsFigures} onClick={() => select({ view: 'figures', last: '' })} />
+      </span>
       <FilterInput value={selection.filter} hint=": text, host=db-*, team=shop" />
       <span class="segments">
-        {PERIODS.map((last) => (
+        {(selection.showsFigures ? PERIODS_OF_FIGURES : PERIODS).map((last) => (
           <Button
             key={last}
             label={last}

@@ -18,6 +18,7 @@ import { copyToClipboard } from '../lib/clipboard'
 import { DAY, formatDuration, formatTime, now, pluralize } from '../lib/format'
 import { useDebounced } from '../lib/use_debounced'
 import { createTimeZone, formatWallTime, getBrowserZone } from '../oncall/time_zone'
+import { FiguresView } from './figures_view'
 import { describePages, PageCounts } from './page_counts'
 import { ReportRange, useReportSelection } from './report_range'
 
@@ -185,7 +186,9 @@ function NoisiestIncidents({ report }: { report: IncidentReport }) {
   ) : null
 }
 
-export function TimelineScreen() {
+export const TimelineScreen = () => (useReportSelection().showsFigures ? <FiguresView /> : <IncidentsView />)
+
+function IncidentsView() {
   const { last, from, to, filter: typedFilter } = useReportSelection()
   const filter = useDebounced(typedFilter)
   const parameters = Object.entries({ last, from, to, filter, zone: browserZone.name }).filter(([, value]) => value)

@@ -21,6 +21,12 @@ static int64_t to_local_ns(const struct kap_tz *zone, int64_t time_ns)
     return time_ns + kap_tz_ahead_s(zone, time_ns) * KAP_S;
 }
 
+bool kap_page_is_at_night(const struct kap_tz *zone, int64_t sent_ns)
+{
+    const int hour = kap_civil(to_local_ns(zone, sent_ns)).hour;
+    return hour >= NIGHT_BEGINS_HOUR || hour < NIGHT_ENDS_HOUR;
+}
+
 static void add_day(struct kap_buf *out, int64_t local_ns)
 {
     kap_time_format(out, local_ns, KAP_STR("2006-01-02"));
@@ -66,10 +72,8 @@ static void count_page(void *ctx, const struct kap_sent_page *page)
         kap_buf_addn(&name, page->handler->s, strcspn(page->handler->s, "/"));
     else
         kap_buf_addf(&name, "%s/%s", page->topic->s, page->handler->s);
-    const int64_t local_ns = to_local_ns(c->zone, page->sent_ns);
-    const int hour = kap_civil(local_ns).hour;
-    const bool is_at_night = hour >= NIGHT_BEGINS_HOUR || hour < NIGHT_ENDS_HOUR;
-    add_pages(ensure_entry(c, local_ns, kap_buf_str(&name), is_person), 1, is_at_night);
+    add_pages(ensure_entry(c, to_local_ns(c->zone, page->sent_ns), kap_buf_str(&name), is_person), 1,
+              kap_page_is_at_night(c->zone, page->sent_ns));
 }
 
 static bool examine_delivery(void *ctx, const struct kap_recorded_delivery *d)

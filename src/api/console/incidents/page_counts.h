@@ -10,6 +10,8 @@
 #include "api/console/incidents/incident_sent.h"
 #include "base/time/tz.h"
 
+/* Returns whether a page that was sent at this time counts as one at night. */
+bool kap_page_is_at_night(const struct kap_tz *zone, int64_t sent_ns);
 /* Appends an object {"day", "name", "is-person", "pages", "at-night"} to the array `entries` for each day of `zone` and
  * each receiver. It covers the same members as kap_incident_count_sent(). */
 void kap_pages_count(const struct kap_api *api, struct kap_request *rq, const struct sent_query *query,

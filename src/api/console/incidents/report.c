@@ -3,7 +3,12 @@
  *
  * The server keeps the incidents of the last week in memory. For another range they are computed again from the
  * history. Each member knows only the notifications that it delivered, so their counts are collected from all members
- * (incident_sent.h, page_counts.h). The route runs in the `http call` pool. */
+ * (incident_sent.h, page_counts.h).
+ *
+ * GET /alerts/report/figures has the same parameters, and adds the range up by team, rule, person and week (figures.h).
+ * Both routes run in the `http call` pool. */
+#include "api/console/incidents/figures.h"
+#include "api/console/incidents/figures_csv.h"
 #include "api/console/incidents/incident_json.h"
 #include "api/console/incidents/page_counts.h"
 #include "api/console/routes.h"
@@ -30,6 +35,8 @@ struct report {
     int64_t now_ns;
     /* The zone of days and nights. */
     struct kap_tz *zone;
+    /* The parameter "filter", or NULL. */
+    struct kap_alert_filter *filter;
     /* The oldest alerts of the range are missing, because there are too many. */
     bool is_incomplete;
 };
@@ -77,6 +84,40 @@ static bool read_zone(struct report *r)
         return true;
     kap_reply_error(r->rq, 400, "zone must be the name of a time zone, like Europe/Berlin");
     return false;
+}
+
+/* Reads the parameters that both routes have. Responds with an error and returns false if one is invalid. In either
+ * case the caller calls free_parameters(). */
+static bool read_parameters(struct report *r)
+{
+    const struct kap_str filter = kap_str_trim(kap_request_query(r->rq, "filter"));
+    struct kap_error err;
+    if (!read_range(r) || !read_zone(r))
+        return false;
+    if (filter.n && kap_alert_filter_new(filter, &r->filter, &err) != KAP_OK) {
+        kap_reply_failure(r->rq, err.status, &err);
+        return false;
+    }
+    return true;
+}
+
+static void free_parameters(struct report *r)
+{
+    kap_alert_filter_free(r->filter);
+    kap_tz_free(r->zone);
+}
+
+/* Returns a new response that has the range, the present time and the beginning of the history. */
+static json_t *begin_response(const struct report *r)
+{
+    const int64_t since_ns = kap_history_get_oldest_time(r->api.history);
+    json_t *response = json_object();
+    kap_json_set_time(response, "from", r->query.from_ns);
+    kap_json_set_time(response, "to", get_end(r));
+    kap_json_set_time(response, "time", r->now_ns);
+    if (since_ns)
+        kap_json_set_time(response, "known-since", since_ns);
+    return response;
 }
 
 /* --- Incidents --- */
@@ -233,13 +274,7 @@ static void count_expiring(void *ctx, const struct kap_silence *s)
 static void reply_report(struct report *r)
 {
     struct expiring_silences expiring = { r->now_ns, r->now_ns + (get_end(r) - r->query.from_ns), 0 };
-    const int64_t since_ns = kap_history_get_oldest_time(r->api.history);
-    json_auto_t *response = json_object();
-    kap_json_set_time(response, "from", r->query.from_ns);
-    kap_json_set_time(response, "to", get_end(r));
-    kap_json_set_time(response, "time", r->now_ns);
-    if (since_ns)
-        kap_json_set_time(response, "known-since", since_ns);
+    json_auto_t *response = begin_response(r);
     json_auto_t *by_id = write_incidents(r, response);
     write_counts(r, by_id, response);
     if (r->api.silences)
@@ -254,18 +289,11 @@ static void reply_report(struct report *r)
 static void show_report(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    const struct kap_str filter_text = kap_str_trim(kap_request_query(rq, "filter"));
+    KAP_AUTO(free_parameters)
     struct report r = { .api = *api, .rq = rq, .query.incident_id = KAP_STR(""), .now_ns = kap_clock_wall(api->clock) };
-    struct kap_alert_filter *filter = NULL;
-    struct kap_error err;
-    if (!read_range(&r) || !read_zone(&r))
+    if (!read_parameters(&r))
         return;
-    if (filter_text.n && kap_alert_filter_new(filter_text, &filter, &err) != KAP_OK) {
-        kap_tz_free(r.zone);
-        kap_reply_failure(rq, err.status, &err);
-        return;
-    }
-    struct past_filter *matches = filter ? past_filter_new(api, filter, r.query.from_ns, r.query.to_ns) : NULL;
+    struct past_filter *matches = r.filter ? past_filter_new(api, r.filter, r.query.from_ns, r.query.to_ns) : NULL;
     r.query.filter = matches;
     r.is_incomplete = !past_filter_is_complete(matches);
     struct kap_incidents *past = load_past_incidents(&r);
@@ -275,11 +303,60 @@ static void show_report(void *ctx, struct kap_request *rq)
         reply_report(&r);
     kap_incidents_free(past);
     past_filter_free(matches);
-    kap_alert_filter_free(filter);
-    kap_tz_free(r.zone);
+}
+
+/* --- Figures --- */
+
+/* The values of the parameter "csv", and the members of the response that they select. */
+static const struct csv_table {
+    const char *by, *key;
+} csv_tables[] = { { "team", "teams" }, { "rule", "rules" }, { "person", "people" }, { "week", "weeks" } };
+
+static const struct csv_table *find_csv_table(struct kap_str by)
+{
+    for (size_t i = 0; i < KAP_COUNT(csv_tables); i++)
+        if (kap_str_is(by, csv_tables[i].by))
+            return &csv_tables[i];
+    return NULL;
+}
+
+/* A table has no place for a remark, so incomplete figures are refused. */
+static void reply_csv(struct kap_request *rq, const struct csv_table *table, const json_t *response)
+{
+    KAP_AUTO_FREE char *disposition = kap_asprintf("attachment; filename=\"%s.csv\"", table->key);
+    if (json_object_get(response, "is-incomplete")) {
+        kap_reply_error(rq, 400, "this range has too many alerts or entries of calendars: choose a shorter one");
+        return;
+    }
+    figures_write_csv(table->by, json_object_get(response, table->key), kap_request_out(rq));
+    kap_reply_header(rq, "Content-Disposition", disposition);
+    kap_reply_body(rq, 200, "text/csv; charset=utf-8");
+}
+
+/* Handles GET /alerts/report/figures. */
+static void show_figures(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str csv = kap_request_query(rq, "csv");
+    const struct csv_table *table = find_csv_table(csv);
+    KAP_AUTO(free_parameters) struct report r = { .api = *api, .rq = rq, .now_ns = kap_clock_wall(api->clock) };
+    if (csv.n && !table) {
+        kap_reply_error(rq, 400, "csv must be team, rule, person or week");
+        return;
+    }
+    if (!read_parameters(&r))
+        return;
+    json_auto_t *response = begin_response(&r);
+    if (!figures_compute(api, &(struct figures_query){ r.query.from_ns, get_end(&r), r.filter, r.zone }, response))
+        json_object_set_new(response, "is-incomplete", json_true());
+    if (table)
+        reply_csv(rq, table, response);
+    else
+        kap_reply_tree(rq, response);
 }
 
 const struct kap_route kap_routes_report[] = {
     { "GET", "/alerts/report", show_report, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "last from to filter zone limit" },
+    { "GET", "/alerts/report/figures", show_figures, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "last from to filter zone csv" },
     { 0 },
 };
