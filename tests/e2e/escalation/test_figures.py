@@ -169,6 +169,18 @@ class InConsole(test_console_oncall.Screen, test_review.History):
         self.click('Backtest')
         self.b.until('location.pathname === "/rules/disk/edit"', 20)
 
+    def test_a_reader_sees_and_exports_the_figures_at_a_member_that_has_sent_nothing(self):
+        self.start(('serverA', 'serverB', 'serverC'), config='[auth]\nbcrypt-cost = 4\n')
+        self.write('disk,host=db-1,team=db v=95', 'disk,host=db-1,team=db v=1')
+        self.server = next(member for member in self.cluster.members if not member.stats('kapacitor_alerts')['leads'])
+        wait_equal('the copies have arrived', lambda: select(get_figures(self.server, '')['people'], 'pages').get('ann'), (1,), 60)
+        self.server.post('/users', {'name': 'root', 'password': 'a-secret', 'type': 'admin'})
+        self.cluster.log_in('root:a-secret')
+        self.server.post('/users', {'name': 'eva', 'password': 'a-secret', 'type': 'normal', 'permissions': ['read_api']})
+        self.open('/timeline?view=figures', '1 alert, 1 page', user='eva')
+        self.assertEqual(self.read_table('Teams')[0][:3], ['db', '1', '1'])
+        self.assertIn('\n"ann",1,1,', self.b.eval('fetch(document.querySelector("[aria-label=\'People as CSV\']").href).then((r) => r.text())'))
+
 
 if __name__ == '__main__':
     unittest.main()
