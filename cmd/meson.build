@@ -15,6 +15,7 @@ programs = {
         'alerts/compare.c',
         'alerts/compare_alertmanager.c',
         'alerts/deliveries.c',
+        'alerts/figures.c',
         'alerts/heartbeats.c',
         'alerts/incidents.c',
         'alerts/level_changes.c',

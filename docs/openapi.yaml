@@ -2704,6 +2704,42 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/alerts/report/figures:
+    get:
+      operationId: reportFigures
+      tags: [alerts]
+      summary: Add up the alerts, pages and shifts of a range by team, rule, person and week.
+      parameters:
+      - {name: last, in: query, schema: {type: string, default: 12h}, description: 'The length of the range, up to 1,000 days.'}
+      - {name: from, in: query, schema: {type: string, format: date-time}, description: 'The beginning of the range, instead of `last`.'}
+      - {name: to, in: query, schema: {type: string, format: date-time}, description: 'Its end. Default: now.'}
+      - {name: filter, in: query, schema: {type: string}, description: As for the list of alerts. It does not change the hours on call.}
+      - {name: zone, in: query, schema: {type: string, default: UTC, maxLength: 64}, description: The time zone of weeks and nights.}
+      - {name: csv, in: query, schema: {type: string, enum: [team, rule, person, week]}, description: Returns this table as CSV.}
+      responses:
+        '200':
+          description: The figures. Weeks are in their order, and the other tables have the most pages first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [from, to, time, total, teams, rules, people, weeks]
+                properties:
+                  from: {type: string, format: date-time}
+                  to: {type: string, format: date-time}
+                  time: {type: string, format: date-time, description: The present time.}
+                  known-since: {type: string, format: date-time, description: When the history begins.}
+                  is-incomplete: {type: boolean, description: 'The range has more than 500,000 alerts, or a calendar cannot be read for it.'}
+                  total: {$ref: '#/components/schemas/ReportFigures'}
+                  teams: {type: array, items: {$ref: '#/components/schemas/ReportFigures'}}
+                  rules: {type: array, items: {$ref: '#/components/schemas/ReportFigures'}}
+                  people: {type: array, items: {$ref: '#/components/schemas/ReportFigures'}}
+                  weeks: {type: array, items: {$ref: '#/components/schemas/ReportFigures'}}
+            text/csv:
+              schema: {type: string}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/raise:
     post:
       operationId: raiseAlert
@@ -5322,12 +5358,35 @@ components:
       description: 'NAME=VALUE: a field that a line must have; each name once.'
       schema: {type: string}
   schemas:
+    ReportFigures:
+      type: object
+      required: [name, alerts, pages, at-night, escalations, on-call-seconds]
+      properties:
+        name: {type: string, description: 'The team, the rule, the person, or the Monday of the week. It is empty for alerts without a team.'}
+        alerts: {type: integer, description: The alerts that began in the range.}
+        pages: {type: integer}
+        at-night: {type: integer, description: 'The pages from 22:00 to 07:00.'}
+        escalations: {type: integer, description: The alerts that went on to a further person.}
+        to-acknowledge: {$ref: '#/components/schemas/Percentiles'}
+        to-resolve: {$ref: '#/components/schemas/Percentiles'}
+        on-call-seconds: {type: integer}
+        task: {type: string, description: 'For a rule of this server, the task to backtest.'}
+    Percentiles:
+      type: object
+      required: [count, median-seconds, p90-seconds]
+      properties:
+        count: {type: integer}
+        median-seconds: {type: integer}
+        p90-seconds: {type: integer}
     HeartbeatDefinition:
       type: object
-      required: [interval, topic]
+      required: [topic]
       properties:
         id: {type: string}
         interval: {type: string, description: 'The alert is raised when no ping has come for this long, from 1s to 400d.'}
+        cron: {type: string, description: 'The times at which the job starts, instead of `interval`.'}
+        zone: {type: string, description: 'The time zone of `cron`. Default: UTC.'}
+        grace: {type: string, description: 'How long after a start the ping may come. Default: 1h.'}
         topic: {type: string, description: 'The topic of the alert, or schedule:NAME.'}
         level: {type: string, description: 'INFO, WARNING or CRITICAL, which is the default.'}
         message: {type: string}
@@ -5335,10 +5394,13 @@ components:
         match: {type: array, items: {type: string}, description: 'A posted alert that satisfies these matchers is a ping.'}
     Heartbeat:
       type: object
-      required: [id, interval, topic, state]
+      required: [id, topic, state]
       properties:
         id: {type: string}
         interval: {type: string, description: 'The alert is raised when no ping has come for this long, from 1s to 400d.'}
+        cron: {type: string, description: 'The times at which the job starts, instead of `interval`.'}
+        zone: {type: string, description: 'The time zone of `cron`. Default: UTC.'}
+        grace: {type: string, description: 'How long after a start the ping may come. Default: 1h.'}
         topic: {type: string, description: 'The topic of the alert, or schedule:NAME.'}
         level: {type: string, description: 'INFO, WARNING or CRITICAL, which is the default.'}
         message: {type: string}

@@ -39,7 +39,7 @@ static const struct kap_syntax responding[] = {
       "disk team=db level=warning", "alerts route", "json",
       "<topics> level=|task=", "The exit code is 3 if nobody would be notified." },
     { "alert report", "Summarize the incidents and pages of a shift, or of any other range.", "[FILTER...]",
-      "-last 14d -zone Europe/Berlin team=db", "alerts report", "last from to zone json" },
+      "-last 14d -zone Europe/Berlin team=db", "alerts report", "last from to zone by csv json" },
     { "alert end-links", "Revoke the links in all past notifications.", "", "", "alerts end-links", "" },
     { "incident", "List and acknowledge groups of related alerts." },
     { "incident list", "List the incidents.", "", "-last 24h", NULL, "last json" },

@@ -330,7 +330,7 @@ static void alert_init(void *config)
                                                                     .default_texts = KAP_STR(""),
                                                                     .mentions_in_data = KAP_STR(""),
                                                                     .history_size = 64 << 20,
-                                                                    .history_age_ns = 30 * 24 * KAP_HOUR };
+                                                                    .history_age_ns = 400 * 24 * KAP_HOUR };
 }
 static const struct kap_prop alert_props[] = {
     SET(BOOL, struct kap_config_alert, persist_topics, "persist-topics", "true",

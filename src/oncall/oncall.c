@@ -484,11 +484,12 @@ enum kap_status oncall_store_definition(struct kap_oncall *o, enum kap_oncall_ki
     return kap_definitions_put(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), kap_str(text), err);
 }
 
-/* Deletes the overrides or absences that ended more than 30 days ago. It is called whenever one is created. */
+/* Deletes the overrides or absences that ended more than 400 days ago, until when reports need them for the hours on
+ * call. It is called whenever one is created. */
 static void drop_old_overrides(struct kap_oncall *o, enum kap_oncall_kind kind)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    const int64_t before_ns = kap_clock_wall(o->opts.clock) - 30 * 24 * KAP_HOUR;
+    const int64_t before_ns = kap_clock_wall(o->opts.clock) - KAP_HOUR * 24 * 400;
     const struct kap_map *all = kind == KAP_ONCALL_ABSENCE ? o->absences : o->overrides;
     size_t n = 0;
     void *p;

@@ -43,7 +43,7 @@ enum kap_oncall_kind {
     KAP_ONCALL_KINDS
 };
 /* Creates a definition, or replaces the one with the same ID. An override or absence without an ID gets one, and
- * storing it also deletes those that ended more than 30 days ago. The ID is appended to `ret_id`, which may be NULL.
+ * storing it also deletes those that ended more than 400 days ago. The ID is appended to `ret_id`, which may be NULL.
  * Returns KAP_EDENIED if the definition uses programs or files of the server that `access` does not allow. */
 enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
                                struct kap_host_access access, struct kap_buf *ret_id, struct kap_error *err);

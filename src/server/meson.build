@@ -22,6 +22,7 @@ sources += files(
     'systemd_notify.c',
     'udf.c',
     'backup/backup.c',
+    'backup/history.c',
     'backup/restore_access.c',
     'kafka/kafka_inputs.c',
     'kafka/moved_alerts.c',

@@ -554,6 +554,7 @@ class Description(WithServer):
                                 ('/alerts/deliveries?done=true', '/alerts/deliveries'), ('/alerts/handlers', '/alerts/handlers'),
                                 ('/alerts/events?fold=true', '/alerts/events'), ('/alerts/why/cpu/a', '/alerts/why/{topic}/{event}'),
                                 ('/alerts/incidents', '/alerts/incidents'), ('/alerts/report', '/alerts/report'),
+                                ('/alerts/report/figures', '/alerts/report/figures'),
                                 ('/alerts/kinds', '/alerts/kinds'), ('/activity', '/activity'), ('/watching?filter=host%3Da', '/watching'),
                                 ('/alerts/receivers', '/alerts/receivers'), ('/me', '/me'), ('/cluster/figures', '/cluster/figures'), ('/cluster/log', '/cluster/log'),
                                 ('/explain/cpu?event=a', '/explain/{task}'),

@@ -351,9 +351,10 @@ static enum kap_status add_yaml_file(struct check_run *r, const char *path, stru
         return kap_references_resolve_rule(task, NULL, err);
     } else if (!json_object_get(first, "kind") && is_in_folder(path, "config")) {
         return apply_check_file("config", path, err);
-    } else if (json_object_get(first, "windows") || is_in_folder(path, "silences")) {
+    } else if (json_object_get(first, "windows") || json_object_get(first, "expires") ||
+               is_in_folder(path, "silences")) {
         definitions_add_file(&r->files, DEFINITION_SILENCE, path);
-    } else if (is_in_folder(path, "heartbeats") ||
+    } else if (is_in_folder(path, "heartbeats") || json_object_get(first, "cron") ||
                (json_object_get(first, "interval") && !json_object_get(first, "kind"))) {
         definitions_add_file(&r->files, DEFINITION_HEARTBEAT, path);
     } else if (json_object_get(first, "topic") || json_object_get(first, "kind")) {

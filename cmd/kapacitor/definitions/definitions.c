@@ -509,7 +509,8 @@ static enum kap_status fetch_definitions(struct kap_client *c, struct definition
     static const char *const template_keys[] = { "type", "script", NULL };
     static const char *const task_keys[] = { "type", "script", "dbrps", "status", "template-id", "vars", NULL };
     static const char *const inhibition_keys[] = { "source", "target", "equal", NULL };
-    static const char *const heartbeat_keys[] = { "interval", "topic", "level", "message", "labels", "match", NULL };
+    static const char *const heartbeat_keys[] = { "interval", "cron",    "zone",   "grace", "topic",
+                                                  "level",    "message", "labels", "match", NULL };
     json_t *list = NULL;
     KAP_TRY(kap_command_list(c, "/templates", "templates", NULL, 0, "&script-format=raw&fields=type&fields=script",
                              &list, err));

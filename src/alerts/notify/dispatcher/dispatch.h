@@ -80,6 +80,8 @@ struct kap_dispatch_attempt {
     const char *kind;
     /* The handler notifies people, directly or through a service. False for logs and programs. */
     bool notifies_people;
+    /* The attempt has first closed the alert's old incident at a paging service, so that it pages again. */
+    bool has_closed_incident;
     /* Duration of the attempt. */
     int64_t took_ns;
     /* Status of the HTTP response, or 0 if there was none. */

@@ -222,6 +222,7 @@ static void report_attempt(struct kap_dispatch *d, const struct job *j, const st
                                             .kind = j->handler ? j->handler->type->kind : NULL,
                                             .notifies_people = j->handler &&
                                                                j->handler->rules.deliver > KAP_DELIVER_ALL,
+                                            .has_closed_incident = j->http && j->http->has_closed_incident,
                                             .took_ns = dispatch_now(d) - j->began_ns,
                                             .status = j->http ? j->http->status : 0,
                                             .response = kap_is_shadow() ? KAP_STR(KAP_SHADOW_RESPONSE)

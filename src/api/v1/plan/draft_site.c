@@ -108,7 +108,8 @@ static int64_t sum_windows(const struct kap_silence *s)
     int64_t minutes = 0;
     for (size_t i = 0; i < s->nwindows; i++) {
         const int length = s->windows[i].to_minute - s->windows[i].from_minute;
-        minutes += (int64_t)__builtin_popcount(s->windows[i].days) * (length > 0 ? length : length + DAY_MINUTES);
+        minutes += (int64_t)__builtin_popcount(s->windows[i].days & KAP_WINDOW_WEEKDAYS) *
+                   (length > 0 ? length : length + DAY_MINUTES);
     }
     return minutes * KAP_MINUTE;
 }
