@@ -324,7 +324,12 @@ class Upgrade(unittest.TestCase):
         self.begin()
         members = self.cluster.members
         requests = [('PUT', '/kapacitor/v1/alerts/heartbeats/backup', {'cron': '@daily', 'topic': 't'}),
-                    ('POST', '/kapacitor/v1/alerts/silences', {'topic': 'patched', 'windows': [{'days': '2nd tue'}]})]
+                    ('POST', '/kapacitor/v1/alerts/silences', {'topic': 'patched', 'windows': [{'days': '2nd tue'}]}),
+                    ('POST', '/kapacitor/v1/alerts/silences', {'matchers': [{'name': 'team', 'value': 'db', 'isEqual': False, 'isTerm': True}], 'duration': '1h', 'topic': 'other'}),
+                    ('POST', '/kapacitor/v1/oncall/absences', {'person': 'ann', 'to': '1h'}),
+                    ('POST', '/kapacitor/v1/oncall/removals/ben', {'successor': 'ann'})]
+        for name in 'ann', 'ben':
+            members[0].post('/oncall/people', {'id': name, 'contacts': [{'kind': 'post', 'options': {'url': self.sink.url}}]})
         for member in members:
             member.stop()
             member.build = BUILD

@@ -2,6 +2,7 @@
 #include "cluster/membership/rolling_upgrade.h"
 
 #include "alerts/silences/time_window.h"
+#include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "base/threads/thread.h"
 #include "base/time/duration.h"
@@ -26,6 +27,29 @@ static bool has_monthly_window(const json_t *silence)
     return false;
 }
 
+/* Such a matcher also spares the alerts that are addressed to a team, which the previous release would mute. */
+static bool excludes_team(const json_t *silence)
+{
+    const json_t *matchers = json_object_get(silence, "matchers");
+    for (size_t i = 0; i < json_array_size(matchers); i++) {
+        const json_t *m = json_array_get(matchers, i);
+        if (json_is_true(json_object_get(m, "isTerm")) && json_is_false(json_object_get(m, "isEqual")) &&
+            kap_str_is(kap_json_get_str(m, "name"), "team"))
+            return true;
+    }
+    return false;
+}
+
+static bool is_absence(const json_t *definition)
+{
+    return json_object_get(definition, "person") && !json_object_get(definition, "schedule");
+}
+
+static bool is_succession(const json_t *definition)
+{
+    return json_object_get(definition, "successor") != NULL;
+}
+
 static const struct feature {
     enum kap_definition_kind kind;
     /* The first protocol whose members know the feature. */
@@ -35,6 +59,9 @@ static const struct feature {
 } features[] = {
     { KAP_DEFINITION_HEARTBEAT, 10, has_cron, "a heartbeat with cron" },
     { KAP_DEFINITION_SILENCE, 10, has_monthly_window, "a silence on a day such as \"2nd tue\"" },
+    { KAP_DEFINITION_SILENCE, 10, excludes_team, "a silence with team!= or team!~" },
+    { KAP_DEFINITION_ON_CALL, 10, is_absence, "an absence" },
+    { KAP_DEFINITION_ON_CALL, 10, is_succession, "a successor" },
 };
 
 /* --- The versions of the members --- */
