@@ -180,7 +180,7 @@ TEST(errors_name_the_member)
         { "{\"topic\": \"t\", \"windows\": [{\"from\": \"25:00\"}]}",
           "silence: \"windows\": \"from\" must be a time of the day like \"22:00\"" },
         { "{\"topic\": \"t\", \"windows\": [{\"days\": \"mon-x\"}]}",
-          "silence: \"windows\": \"days\" are like \"mon-fri\" or \"sat,sun\", not \"mon-x\"" },
+          "silence: \"windows\": \"days\" are like \"mon-fri\", \"sat,sun\" or \"2nd tue\", not \"mon-x\"" },
         { "{\"topic\": \"t\", \"until\": \"later\"}", "silence: \"until\" must be \"ok\"" },
         { "{\"topic\": \"t\", \"id\": \"a/b\", \"duration\": \"1h\"}", "silence: \"id\" must not contain '/'" },
     };
