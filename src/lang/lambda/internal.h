@@ -84,6 +84,8 @@ struct kap_run {
     struct kap_error *err;
     /* KAP_OK until the evaluation fails. Then `err` is set, and results are meaningless. */
     enum kap_status status;
+    /* All failures so far are deferred type errors. */
+    bool has_failed_by_types;
 };
 
 /* A node of typed code. `eval` computes the node's value, and `type` says which member of that union is valid. */
@@ -176,6 +178,8 @@ struct kap_lambda {
     struct kap_spec *spec;
     /* Index of the entry of `specs` that is replaced next. */
     unsigned next_spec;
+    /* What kap_lambda_has_failed_by_types() returns. */
+    bool has_failed_by_types;
 };
 
 /* Builds the checked tree of `l->expr` and assigns the slots. Fails for errors that are certain without data. */

@@ -5,6 +5,7 @@
 #include "lang/lambda/lambda.h"
 #include "base/containers/buf.h"
 #include "base/memory/mem.h"
+#include "lang/lambda/input_types.h"
 #include "lang/lambda/internal.h"
 #include <math.h>
 
@@ -350,6 +351,7 @@ enum kap_status kap_lambda_eval_bool(struct kap_lambda *l, struct kap_lambda_sta
                                      bool *ret, struct kap_error *err)
 {
     const struct kap_spec *spec = NULL;
+    l->has_failed_by_types = false;
     KAP_TRY(prepare_evaluation(l, s, env, &spec, err));
     if (spec->type != KAP_BOOL) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -360,5 +362,22 @@ enum kap_status kap_lambda_eval_bool(struct kap_lambda *l, struct kap_lambda_sta
     const bool b = kap_code_b(spec->root, &r);
     if (r.status == KAP_OK)
         *ret = b;
+    else
+        l->has_failed_by_types = r.has_failed_by_types;
     return r.status;
+}
+
+bool kap_lambda_has_failed_by_types(const struct kap_lambda *l)
+{
+    return l->has_failed_by_types;
+}
+
+uint32_t kap_lambda_hash_input_types(struct kap_lambda *l, const struct kap_lambda_env *env)
+{
+    bool ignored;
+    uint32_t hash = 0;
+    if (look_up_refs(l, env, &ignored, NULL) == KAP_OK)
+        for (size_t i = 0; i < l->nrefs; i++)
+            hash = hash * 31 + (uint32_t)l->value_ptrs[i]->type + 1;
+    return hash << 1 | 1;
 }

@@ -43,8 +43,10 @@ void kap_run_fail(struct kap_run *r, const struct kap_lnode *n, enum kap_status 
 /* Fails the evaluation with the node's deferred error. The variants below add a placeholder result of each type. */
 static void raise_error(const struct kap_code *c, struct kap_run *r)
 {
-    if (r->status == KAP_OK)
-        r->status = kap_fail(r->err, KAP_EINVAL, "%s", c->error);
+    if (r->status != KAP_OK)
+        return;
+    r->status = kap_fail(r->err, KAP_EINVAL, "%s", c->error);
+    r->has_failed_by_types = true;
 }
 static double raise_f(const struct kap_code *c, struct kap_run *r)
 {
@@ -234,6 +236,7 @@ static bool decide_by_either_side(const struct kap_code *c, struct kap_run *r)
     struct kap_run second = { .values = r->values, .env = r->env, .state = r->state, .err = &ignored };
     if (kap_code_b(c->right, &second) == decisive && second.status == KAP_OK)
         r->status = KAP_OK;
+    r->has_failed_by_types &= r->status != KAP_OK && (second.status == KAP_OK || second.has_failed_by_types);
     return decisive;
 }
 

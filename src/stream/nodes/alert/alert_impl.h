@@ -269,6 +269,9 @@ struct alerted {
     struct usable_data data;
     /* The value of the counter `table_ends` when the level was last compared with the topic. */
     uint32_t seen_ends;
+    /* kap_lambda_hash_input_types() of the level's condition for the point that set the level, or 0 if it is unknown.
+     * Snapshots lack it, so after a restart it is taken from the first point that confirms the level. */
+    uint32_t cause_types;
     /* The alert table has ended the alert, and the node has raised no event since. */
     bool was_ended;
     /* A ring of the latest levels. */
@@ -336,11 +339,14 @@ static inline enum kap_level alert_current_level(const struct group *g)
 {
     return g->kind == ALERTED ? (enum kap_level)g->alerted->history[g->alerted->newest] : KAP_LEVEL_OK;
 }
-/* Evaluates the conditions for a point of a group whose level is `current`, and stores the new level in *ret. Returns
- * false, with the level OK, if no condition can be evaluated. Without keepLevelOnError(FALSE) it also returns false if
- * the level would fall although its own condition has failed. */
-bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current,
+/* Evaluates the conditions for a point of `g`, and stores the new level in *ret. Returns false, with the level OK, if
+ * no condition can be evaluated. Without keepLevelOnError(FALSE) it also returns false if the level would fall although
+ * its own condition has failed. */
+bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p, const struct group *g,
                           enum kap_level *ret);
+/* Like alert_decide_event(), and remembers which fields `cause` has, if that point has set the level. */
+bool alert_decide_for_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
+                            struct kap_alert_verdict *v, const struct kap_point *cause);
 /* Returns the extra state of the ID, and first makes the ID ALERTED if it is not. alert_shrink_if_recovered() frees
  * that state again. */
 struct alerted *alert_ensure_alerted(struct kap_node *n, const struct state *s, struct group *g);

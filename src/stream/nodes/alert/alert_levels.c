@@ -8,6 +8,7 @@
 #include "stream/nodes/alert/alert_impl.h"
 
 #include "base/memory/mem.h"
+#include "lang/lambda/input_types.h"
 #include "stream/nodes/alert/alert_lambda_states.h"
 #include "stream/runtime/plan.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
@@ -29,14 +30,34 @@ struct evaluation {
     struct kap_node *node;
     const struct compiled *compiled;
     const struct kap_point *point;
+    const struct group *group;
     bool has_result, has_failure; /* At least one expression has given a result; at least one has failed. */
     /* Has a bit for each level whose condition has failed. That of the present level is cleared if its reset expression
      * is true. */
     unsigned failed_levels;
 };
 
+static uint32_t hash_input_types(struct kap_lambda *l, const struct kap_point *p)
+{
+    const struct kap_lambda_env env = kap_lambda_env_point(p);
+    return kap_lambda_hash_input_types(l, &env);
+}
+
+/* Returns true if `l` is the condition of the present level, and has failed only for an operand that the point which
+ * set the level lacked too. The operands that made the condition true are then false. Without this rule, an alert on
+ * "a" > 90 OR "b" > 90 would never end for a host without "b", and its acknowledgement would hide the next outage. */
+static bool has_cause_ended(const struct evaluation *e, struct kap_lambda *l)
+{
+    return e->group->kind == ALERTED && l == e->compiled->levels[alert_current_level(e->group)] &&
+           kap_lambda_has_failed_by_types(l) && hash_input_types(l, e->point) == e->group->alerted->cause_types;
+}
+
 /* Evaluates one expression into *ret. If that fails, it reports a node error that names `what` and `level`, and returns
- * false. */
+ * false.
+ *
+ * A point of a host counts as one error at most, because the health check takes more errors than points for a failing
+ * task. Telegraf writes `system` as three lines with different fields, and failing_hosts.h finds the hosts that really
+ * fail. */
 static bool evaluate_condition(struct evaluation *e, struct kap_lambda *l, struct kap_lambda_state *ls,
                                enum kap_level level, const char *what, bool *ret)
 {
@@ -45,9 +66,15 @@ static bool evaluate_condition(struct evaluation *e, struct kap_lambda *l, struc
         e->has_result = true;
         return true;
     }
+    if (has_cause_ended(e, l)) {
+        e->has_result = true;
+        *ret = false;
+        return true;
+    }
+    if (!e->has_failure || !e->point->group || kap_lifecycle_get_host(e->point->group).n == 0)
+        kap_node_error(e->node, e->point->group, "error evaluating %s for level %s: %s", what, kap_level_name(level),
+                       err.msg);
     e->has_failure = true;
-    kap_node_error(e->node, e->point->group, "error evaluating %s for level %s: %s", what, kap_level_name(level),
-                   err.msg);
     return false;
 }
 
@@ -97,16 +124,28 @@ static enum kap_level compute_next_level(struct evaluation *e, enum kap_level cu
     return lower;
 }
 
-bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current,
+bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p, const struct group *g,
                           enum kap_level *ret)
 {
-    struct evaluation e = { n, s->compiled, p };
+    const enum kap_level current = alert_current_level(g);
+    struct evaluation e = { n, s->compiled, p, g };
     *ret = s->cfg->from_labels ? alert_read_rule_point(s, p) : compute_next_level(&e, current);
     if (e.has_result && !e.has_failure)
         kap_node_note_success_after_failure(n);
     if (!s->cfg->recovers_on_error && *ret < current && (e.failed_levels & 1U << current))
         return false;
     return e.has_result || !e.has_failure;
+}
+
+bool alert_decide_for_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
+                            struct kap_alert_verdict *v, const struct kap_point *cause)
+{
+    const enum kap_level former = alert_current_level(g);
+    const bool is_due = alert_decide_event(n, s, g, kg, v, kap_node_graph(n)->edge == KAP_EDGE_BATCH);
+    const enum kap_level level = alert_current_level(g);
+    if (level != KAP_LEVEL_OK && s->compiled->levels[level] && (level != former || !g->alerted->cause_types))
+        g->alerted->cause_types = hash_input_types(s->compiled->levels[level], cause);
+    return is_due;
 }
 
 /* --- The state of an event ID --- */

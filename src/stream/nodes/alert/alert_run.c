@@ -108,7 +108,7 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
 {
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
     alert_follow_table_end(n, s, g, sub, p->time_ns);
-    const bool is_ignored = !alert_evaluate_level(n, s, p, alert_current_level(g), &v.level) &&
+    const bool is_ignored = !alert_evaluate_level(n, s, p, g, &v.level) &&
                             (!s->cfg->recovers_on_error || continues_previous(g, p));
     if (is_ignored)
         v.level = alert_current_level(g);
@@ -125,7 +125,7 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
     if (g->has_other_ids)
         alert_ids_note(s, p->group, p->time_ns, v.level);
     struct kap_str id;
-    if (!alert_decide_event(n, s, g, sub->group, &v, false) || !alert_event_id(n, s, sub, &id))
+    if (!alert_decide_for_point(n, s, g, sub->group, &v, p) || !alert_event_id(n, s, sub, &id))
         return;
     struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
     send_event(n, s, g, sub->group, &v, ev);
@@ -257,8 +257,7 @@ static const struct kap_point *find_batch_level(struct kap_node *n, struct state
     const struct kap_point *chosen = NULL;
     for (size_t i = 0; i < s->batch.n; i++) {
         enum kap_level l;
-        const bool is_ignored = !alert_evaluate_level(n, s, s->batch.points[i], alert_current_level(g), &l) &&
-                                !s->cfg->recovers_on_error;
+        const bool is_ignored = !alert_evaluate_level(n, s, s->batch.points[i], g, &l) && !s->cfg->recovers_on_error;
         lowest = KAP_MIN(lowest, is_ignored ? alert_current_level(g) : l);
         if (!is_ignored && (l > highest || !chosen)) {
             highest = l;
@@ -291,7 +290,7 @@ static void evaluate_batch(struct kap_node *n, struct state *s, struct group *g)
     if (kap_eval_samples_is_due(&s->samples, &sample))
         take_sample(n, s, &sample, v.level);
     struct kap_str id;
-    if (alert_hold_message(n, s, g, &sub, NULL, v.level) || !alert_decide_event(n, s, g, sub.group, &v, true) ||
+    if (alert_hold_message(n, s, g, &sub, NULL, v.level) || !alert_decide_for_point(n, s, g, sub.group, &v, chosen) ||
         !alert_event_id(n, s, &sub, &id))
         return;
     sub.fields = chosen->fields;
@@ -350,7 +349,7 @@ static void learn_from_point(struct kap_node *n, void *state, void *gs, const st
     for (int l = KAP_LEVEL_INFO; l < LEVELS; l++) {
         if (s->compiled->level_states[l]) {
             enum kap_level ignored;
-            (void)alert_evaluate_level(n, s, p, KAP_LEVEL_OK, &ignored);
+            (void)alert_evaluate_level(n, s, p, &(struct group){ .kind = ALWAYS_OK }, &ignored);
             return;
         }
     }

@@ -237,6 +237,16 @@ TEST_WITH(an_alert_that_evaluates_only_a_few_points_is_a_problem, start, stop)
     says("");
 }
 
+TEST_WITH(a_host_that_writes_several_lines_with_different_fields_is_no_problem, start, stop)
+{
+    define("c", "stream|from().groupBy('host')|alert().warn(lambda: \"load1\" > 2).crit(lambda: \"load1\" > 5)");
+    repeat_lines("system,host=a load1=1\nsystem,host=a uptime=1\nsystem,host=a uptime_format=\"1\"");
+    says("");
+    repeat_lines("system,host=a load1=1\nsystem,host=b uptime=1\nsystem,host=b uptime_format=\"1\"");
+    says("task c runs here, but all points of 1 host (b) fail at its node alert2: "
+         "error evaluating expression for level CRITICAL: left reference value \"load1\" is missing value");
+}
+
 #define BATCHES "stream|from()|window().periodCount(2).everyCount(2)"
 
 TEST_WITH(a_node_that_fails_for_all_rows_of_its_batches_is_a_problem, start, stop)

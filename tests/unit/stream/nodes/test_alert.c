@@ -164,6 +164,24 @@ TEST(levels)
         "INFO OK 2 0\nWARNING INFO 3 1\nCRITICAL WARNING 5 3\nWARNING CRITICAL 6 4\nOK WARNING 7 5\n");
 }
 
+TEST(an_alert_ends_when_its_cause_does_although_another_operand_is_missing)
+{
+#define WHEN(condition) "stream|from()|alert().topic('x').crit(lambda: " condition ").stateChangesOnly()"
+    static const char *const twice = "CRITICAL OK 1 0\nOK CRITICAL 2 1\nCRITICAL OK 3 0\n";
+    one(WHEN("\"a\" > 1.0 OR \"b\" > 1.0"), "a=2 a=0 a=2", twice);
+    one(WHEN("\"a\" > 1.0 OR \"b\" > 1.0"), "b=2 b=0 b=2", twice);
+    one(WHEN("!(\"a\" < 1.0 AND \"b\" < 1.0)"), "a=2 a=0 a=2", twice);
+    /* These outages look similar, but no point says that their cause has ended. */
+    one(WHEN("\"a\" > 1.0 OR \"b\" > 1.0"), "b=2 a=0 c=1 b=\"text\"", "CRITICAL OK 1 0\n");
+    one(WHEN("\"a\" > 1.0 OR \"b\" > 1.0"), "a=0,b=2 a=0", "CRITICAL OK 1 0\n");
+    one(WHEN("\"b\" > 1.0 OR 4 / int(\"a\") > 1"), "a=2 a=0", "CRITICAL OK 1 0\n");
+    one(WHEN("4 / int(\"a\") > 1 OR \"b\" > 1.0"), "a=2 a=0", "CRITICAL OK 1 0\n");
+    one("stream|from()|window().periodCount(1).everyCount(1)"
+        "|alert().topic('x').crit(lambda: \"a\" > 1.0 OR \"b\" > 1.0).stateChangesOnly()",
+        "a=2 a=0 a=2", twice);
+#undef WHEN
+}
+
 TEST(points_without_the_fields_of_the_conditions)
 {
 #define RULE "stream|from()|alert().topic('x').warn(lambda: \"a\" > 1.0).crit(lambda: \"b\" > 1.0).stateChangesOnly()"
