@@ -598,12 +598,11 @@ static enum kap_status check_permission(const struct kap_members *m, const Kap__
                         m->self.id, KAP_STR_ARG(m->self.rpc_address));
     return kap_fail(err, KAP_ESTATE,
                     "member %s (%.*s) %s must consent: 'kapacitor member token' makes a join token there, "
-                    "and 'kapacitor member add -token-file FILE %.*s' adds it with that; a token is good once and for "
-                    "an hour",
+                    "and the same 'kapacitor member add' with '-token-file FILE' before the address adds it with that; "
+                    "a token is good once and for an hour",
                     m->self.id, KAP_STR_ARG(m->self.rpc_address),
                     members_has_admin(m) ? "has an admin, who"
-                                         : "has definitions or has been running for an hour, so its owner",
-                    KAP_STR_ARG(m->self.rpc_address));
+                                         : "has definitions or has been running for an hour, so its owner");
 }
 
 /* Checks that the caller may add this server. One that is alone requires permission, and one that is in a cluster

@@ -399,6 +399,9 @@ static const char *explain_refusal(const struct kap_auth *a, struct kap_request 
             arena, "%s: give this sender a token, from `%skapacitor token add NAME -permission %s`%s", why,
             has_admin ? "" : "sudo ", kap_request_flags(rq) & KAP_FOR_SENDERS ? "post_alerts" : "write_points",
             has_admin ? "" : " on the server's machine");
+    if (has_admin && kap_str_is(kap_request_path(rq), "/metrics"))
+        return kap_arena_printf(
+            arena, "%s: give this scraper a token, from `kapacitor token add NAME -permission read_api`", why);
     return has_admin ? why
                      : kap_arena_printf(arena,
                                         "%s: this site has no admin yet, so only the owner of the server's machine may "
