@@ -192,6 +192,13 @@ class PageEffects(unittest.TestCase):
             self.assertIn(' 0 failed', done.stdout)
         self.assertIn('DB', self.server.get('/alerts/topics/ops/handlers/page')['match'])
 
+    def test_an_open_alert_stays_in_its_topic_when_its_name_gets_another_meaning(self):
+        self.assertEqual(self.apply({'handlers/db.json': {'topic': 'db', 'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}}}).returncode, 0)
+        self.assertEqual(self.plan({})[0], set())
+        raised = self.server.post('/alerts/raise', {'topic': 'db', 'message': 'The shop is down'})
+        self.assertEqual(self.plan({}), ({raised['id']}, '1 alert would no longer page: db/page is removed'))
+        self.assertEqual(self.apply({}).returncode, 3)
+
     def test_removing_a_rule_or_a_chat_is_only_a_warning(self):
         for changes, code in (({'tasks/disk.tick': None}, 0), ({'tasks/load.json': {'status': 'disabled'}}, 0), ({'handlers/chat.json': None}, 0),
                               ({'tasks/disk.tick': None, 'handlers/page.json': None}, 3),

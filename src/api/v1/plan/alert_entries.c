@@ -394,6 +394,23 @@ const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *a
     return entry;
 }
 
+const struct kap_alert_entry *kap_alert_entries_find_left_behind(struct kap_alert_entries *all,
+                                                                 const struct kap_event *open)
+{
+    if (!kap_origin_is_open_ended(kap_identity_get_origin(open)))
+        return NULL;
+    const struct kap_entry_side *after = &kap_alert_entries_find(all, open)->sides[KAP_PLAN_AFTER];
+    bool is_readdressed = after->ntopics > 0;
+    for (size_t i = 0; i < after->ntopics; i++)
+        is_readdressed &= !kap_str_eq(after->topics[i], open->topic);
+    if (!is_readdressed)
+        return NULL;
+    struct kap_alert_entry *entry = KAP_ARENA_NEW(all->arena, struct kap_alert_entry);
+    enter_at_topic(all, &entry->sides[KAP_PLAN_BEFORE], open->topic);
+    enter_at_topic(all, &entry->sides[KAP_PLAN_AFTER], open->topic);
+    return entry;
+}
+
 /* --- The labels of Prometheus rules --- */
 
 static const struct kap_tag *find_label(const struct kap_rule_config *rule, const struct kap_sym *key)

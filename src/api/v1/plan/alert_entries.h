@@ -34,6 +34,10 @@ struct kap_alert_entries *kap_alert_entries_new(struct kap_draft_site *const sit
 void kap_alert_entries_free(struct kap_alert_entries *all);
 /* Returns the entry of the alert, which belongs to `all`. The event has the topic in which it was recorded. */
 const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *all, const struct kap_event *ev);
+/* An open alert that was addressed to a name stays in its topic, even if the changes give that name another meaning.
+ * Returns the entry into that topic in this case, and otherwise NULL. */
+const struct kap_alert_entry *kap_alert_entries_find_left_behind(struct kap_alert_entries *all,
+                                                                 const struct kap_event *open);
 /* Returns the event that the entry's task would raise on one side for the past alert `ev`. It borrows from `ev`, but
  * the caller releases its tags. */
 struct kap_event kap_alert_entry_make_event(const struct kap_alert_entry *entry, enum kap_plan_side side,

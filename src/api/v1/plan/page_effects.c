@@ -445,8 +445,14 @@ json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes, b
         p.sites[side] = kap_draft_site_new(api, changes, side, alerts.v, alerts.nopen);
     struct kap_alert_entries *entries = kap_alert_entries_new(p.sites, is_for_reader);
     /* A short silence is usually added during an outage, when the comparison would take longest. */
-    for (size_t i = 0; p.sites[KAP_PLAN_AFTER]->is_changed && i < alerts.n; i++)
-        classify_alert(&p, &alerts.v[i], kap_alert_entries_find(entries, &alerts.v[i]), kap_clock_wall(api->clock));
+    for (size_t i = 0; p.sites[KAP_PLAN_AFTER]->is_changed && i < alerts.n; i++) {
+        const struct kap_event *alert = &alerts.v[i];
+        const struct kap_alert_entry *left = i < alerts.nopen ? kap_alert_entries_find_left_behind(entries, alert)
+                                                              : NULL;
+        classify_alert(&p, alert, kap_alert_entries_find(entries, alert), kap_clock_wall(api->clock));
+        if (left)
+            classify_alert(&p, alert, left, kap_clock_wall(api->clock));
+    }
     kap_alert_entries_each_edited(entries, compare_untried_rule, &p);
     compare_at_sample_times(&p, first_ns);
     json_t *response = make_response(&p, &alerts);
