@@ -235,7 +235,7 @@ static enum kap_status read_repeat(struct kap_schedule *s, const json_t *v, stru
     return KAP_OK;
 }
 
-/* Reads a value like {"people": true, "handler": "ops/chat"}. */
+/* Reads a value like {"people": true, "handler": "ops/chat"}. The values of a file are all strings. */
 static enum kap_status read_announce(struct kap_schedule *s, const json_t *v, struct kap_error *err)
 {
     static const char *const known[] = { "people", "handler", NULL };
@@ -244,11 +244,12 @@ static enum kap_status read_announce(struct kap_schedule *s, const json_t *v, st
         return KAP_OK;
     KAP_TRY(kap_on_call_check_keys(v, known, err));
     KAP_TRY(kap_on_call_read_text(v, "handler", s->arena, &s->announcing_handler, err));
-    if (people && !json_is_boolean(people))
+    const bool is_on = json_is_true(people) || kap_str_is_nocase(kap_on_call_get_text(people), "true");
+    if (people && !is_on && !json_is_false(people) && !kap_str_is_nocase(kap_on_call_get_text(people), "false"))
         return kap_fail(err, KAP_EINVAL, "\"people\" must be true or false");
     if (s->announcing_handler.n && !strchr(s->announcing_handler.p, '/'))
         return kap_fail(err, KAP_EINVAL, "\"handler\" must be the topic and the ID of a handler, like \"ops/chat\"");
-    s->announces_to_people = json_is_true(people);
+    s->announces_to_people = is_on;
     return KAP_OK;
 }
 

@@ -274,42 +274,38 @@ struct kap_handler *kap_oncall_find_announcing_handler(struct kap_oncall *o, str
     return h;
 }
 
-/* The people on call at one time. Unknown names are left out. */
-struct crew {
-    const struct person *v[KAP_ON_CALL_PEOPLE];
-    size_t n;
-};
-
-static struct crew find_crew(const struct plan *p, struct kap_duties overrides, int64_t time_ns)
+/* Returns a new object whose keys are the IDs of the people on call at one time. Unknown names are left out. */
+static json_t *find_crew(const struct plan *p, struct kap_duties overrides, int64_t time_ns)
 {
     struct kap_str names[KAP_ON_CALL_PEOPLE];
-    struct crew crew = { .n = 0 };
+    json_t *crew = json_object();
     const size_t n = oncall_find_on_call(p, overrides, time_ns, names);
     for (size_t i = 0; i < n; i++) {
-        crew.v[crew.n] = oncall_find_person(p->owner, names[i]);
-        crew.n += crew.v[crew.n] != NULL;
+        const struct person *person = oncall_find_person(p->owner, names[i]);
+        if (person)
+            json_object_setn_new(crew, person->id.p, person->id.n, json_true());
     }
     return crew;
 }
 
-/* Describes the change at `time_ns` in `*ret`. Returns false and leaves it unchanged if nobody begins a shift then. */
-static bool describe_start(const struct plan *p, struct kap_duties overrides, int64_t time_ns, struct kap_arena *arena,
-                           struct kap_shift_start *ret)
+/* Describes in `*ret` how the people at `time_ns` differ from the crew `before`, and leaves its key to the caller.
+ * Returns false and leaves it unchanged if nobody is new. */
+static bool describe_start(const struct plan *p, struct kap_duties overrides, const json_t *before, int64_t time_ns,
+                           struct kap_arena *arena, struct kap_shift_start *ret)
 {
     const struct kap_schedule *s = p->schedule;
-    const struct crew before = find_crew(p, overrides, time_ns - 1), after = find_crew(p, overrides, time_ns);
-    struct kap_str *people = KAP_ARENA_ARRAY(arena, struct kap_str, after.n + 1), next[KAP_ON_CALL_PEOPLE];
+    json_auto_t *after = find_crew(p, overrides, time_ns);
+    struct kap_str *people = KAP_ARENA_ARRAY(arena, struct kap_str, json_object_size(after) + 1);
+    struct kap_str next[KAP_ON_CALL_PEOPLE];
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     size_t n = 0;
     int64_t until_ns;
     kap_buf_addf(&text, "On call for %.*s:", KAP_STR_ARG(s->id));
-    for (size_t i = 0; i < after.n; i++) {
-        bool is_new = true;
-        for (size_t k = 0; k < before.n; k++)
-            is_new &= before.v[k] != after.v[i];
-        if (is_new)
-            people[n++] = kap_arena_str(arena, after.v[i]->id);
-        kap_buf_addf(&text, "%s %.*s", i ? "," : "", KAP_STR_ARG(after.v[i]->id));
+    for (void *it = json_object_iter(after); it; it = json_object_iter_next(after, it)) {
+        const char *id = json_object_iter_key(it);
+        if (!json_object_get(before, id))
+            people[n++] = kap_arena_str(arena, kap_str(id));
+        kap_buf_addf(&text, "%s %s", it == json_object_iter(after) ? "" : ",", id);
     }
     if (n == 0)
         return false;
@@ -317,33 +313,78 @@ static bool describe_start(const struct plan *p, struct kap_duties overrides, in
         kap_buf_adds(&text, ". The next shift begins ");
         kap_format_zoned_time(&text, until_ns, s->tz, kap_choose_time_layout(until_ns, time_ns));
     }
-    *ret = (struct kap_shift_start){ kap_arena_str(arena, s->id),
-                                     time_ns,
-                                     people,
-                                     s->announces_to_people ? n : 0,
-                                     kap_arena_str(arena, s->announcing_handler),
-                                     kap_arena_str(arena, kap_buf_str(&text)) };
+    *ret = (struct kap_shift_start){ .schedule = kap_arena_str(arena, s->id),
+                                     .people = people,
+                                     .npeople = s->announces_to_people ? n : 0,
+                                     .handler = kap_arena_str(arena, s->announcing_handler),
+                                     .text = kap_arena_str(arena, kap_buf_str(&text)) };
     return true;
 }
 
-size_t kap_oncall_list_shift_starts(struct kap_oncall *o, int64_t from_ns, int64_t to_ns, struct kap_arena *arena,
-                                    struct kap_shift_start **ret)
+/* Describes the latest shift that has begun by the clock within the range. Returns false if there is none. */
+static bool find_timed_start(const struct plan *p, struct kap_duties overrides, int64_t from_ns, int64_t to_ns,
+                             struct kap_arena *arena, struct kap_shift_start *ret)
 {
+    const struct kap_duties calendar = oncall_get_calendar_duties(p);
+    bool has_begun = false;
+    for (int64_t at_ns = from_ns;
+         (at_ns = kap_schedule_next_change(p->schedule, calendar, overrides, at_ns)) <= to_ns;) {
+        json_auto_t *before = find_crew(p, overrides, at_ns - 1);
+        if (!describe_start(p, overrides, before, at_ns, arena, ret))
+            continue;
+        ret->key = kap_str(kap_arena_printf(arena, "%s/%lld", ret->schedule.p, (long long)at_ns));
+        has_begun = true;
+    }
+    return has_begun;
+}
+
+/* Returns a new object with the crew at one time, and the overrides and absences that have led to it. */
+static json_t *describe_state(const struct plan *p, struct kap_duties overrides, int64_t time_ns)
+{
+    json_t *spans = json_array();
+    for (const struct kap_duty *v = overrides.v; v < overrides.v + overrides.n; v++)
+        if (v->from_ns <= time_ns && time_ns < v->to_ns)
+            json_array_append_new(spans, json_pack("[I, I]", (json_int_t)v->from_ns, (json_int_t)v->to_ns));
+    return json_pack("{s:o, s:o}", "crew", find_crew(p, overrides, time_ns), "spans", spans);
+}
+
+/* Describes a shift that has begun through an edit between the two results of describe_state(). Members notice an edit
+ * at different times, so the key depends only on these states. A schedule whose calendar is being read for the first
+ * time has had nobody, and is not announced. */
+static bool find_edited_start(const struct plan *p, struct kap_duties overrides, const json_t *before,
+                              const json_t *after, int64_t time_ns, struct kap_arena *arena,
+                              struct kap_shift_start *ret)
+{
+    const json_t *crew = json_object_get(before, "crew");
+    if (!crew || (json_object_size(crew) == 0 && p->schedule->calendar.n) ||
+        !describe_start(p, overrides, crew, time_ns, arena, ret))
+        return false;
+    KAP_AUTO_FREE char *from = json_dumps(before, JSON_COMPACT), *to = json_dumps(after, JSON_COMPACT);
+    ret->key = kap_str(kap_arena_printf(arena, "%s/%llx-%llx", ret->schedule.p,
+                                        (unsigned long long)kap_str_hash(kap_str(from)),
+                                        (unsigned long long)kap_str_hash(kap_str(to))));
+    return true;
+}
+
+size_t kap_oncall_list_shift_starts(struct kap_oncall *o, int64_t from_ns, int64_t to_ns, json_t *seen,
+                                    struct kap_arena *arena, struct kap_shift_start **ret)
+{
+    json_auto_t *former = json_copy(seen);
     size_t n = 0;
     void *value;
+    json_object_clear(seen);
     kap_lock(&o->lock);
     *ret = KAP_ARENA_ARRAY(arena, struct kap_shift_start, kap_map_len(o->schedules) + 1);
     for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &value);) {
         const struct plan *p = value;
+        const char *id = p->schedule->id.p;
         if (!p->schedule->announces_to_people && p->schedule->announcing_handler.n == 0)
             continue;
-        const struct kap_duties calendar = oncall_get_calendar_duties(p);
         const struct kap_duties overrides = oncall_list_overrides(o, p->schedule->id, arena);
-        bool has_begun = false;
-        for (int64_t at_ns = from_ns;
-             (at_ns = kap_schedule_next_change(p->schedule, calendar, overrides, at_ns)) <= to_ns;)
-            has_begun |= describe_start(p, overrides, at_ns, arena, &(*ret)[n]);
-        n += has_begun;
+        json_t *state = describe_state(p, overrides, to_ns);
+        n += find_timed_start(p, overrides, from_ns, to_ns, arena, &(*ret)[n]) ||
+             find_edited_start(p, overrides, json_object_get(former, id), state, to_ns, arena, &(*ret)[n]);
+        json_object_set_new(seen, id, state);
     }
     kap_unlock(&o->lock);
     return n;

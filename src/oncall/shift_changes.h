@@ -44,7 +44,8 @@ enum kap_status kap_oncall_cover_absence(struct kap_oncall *o, struct kap_str ab
 /* The beginning of a shift in a schedule that has the key "announce". */
 struct kap_shift_start {
     struct kap_str schedule;
-    int64_t time_ns;
+    /* Names this change in the same way on all members. */
+    struct kap_str key;
     /* The IDs of the new people on call, if they are to be told. */
     struct kap_str *people;
     size_t npeople;
@@ -54,9 +55,10 @@ struct kap_shift_start {
     struct kap_str text;
 };
 /* Finds the schedules to announce, because their people on call have changed after `from_ns` and up to `to_ns`. Sets
- * `*ret` to the latest change of each, in the arena, and returns their number. */
-size_t kap_oncall_list_shift_starts(struct kap_oncall *o, int64_t from_ns, int64_t to_ns, struct kap_arena *arena,
-                                    struct kap_shift_start **ret);
+ * `*ret` to the latest change of each, in the arena, and returns their number. The caller keeps the object `seen`
+ * between calls. It shows changes that have no time of their own, such as the deletion of an override. */
+size_t kap_oncall_list_shift_starts(struct kap_oncall *o, int64_t from_ns, int64_t to_ns, json_t *seen,
+                                    struct kap_arena *arena, struct kap_shift_start **ret);
 /* Returns a new reference to the handler "TOPIC/ID", or NULL if there is none, or it would pass a message on or page
  * with it. */
 struct kap_handler *kap_oncall_find_announcing_handler(struct kap_oncall *o, struct kap_str name);

@@ -140,7 +140,7 @@ static void report_alert(void *ctx, const struct kap_listed_alert *a)
 static void report_file(const struct removal *r, const char *folder, struct kap_str id, json_t *files)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
-    kap_source_get(kap_topic_handlers_get_registry(r->api->handlers), kap_tracked_folder_find(kap_str(folder)), id,
+    kap_source_get(kap_topic_handlers_get_registry(r->api->handlers), kap_applied_folder_find(kap_str(folder)), id,
                    &file);
     if (file.n)
         json_array_append_new(files, kap_json_tree_str(kap_buf_str(&file)));
@@ -193,6 +193,8 @@ static bool prepare_removal(const struct kap_api *api, struct kap_request *rq, s
     json_t *files = add_list(r, "files");
     const json_t *schedules = json_object_get(r->report, "schedules");
     report_file(r, "people", r->id, files);
+    for (size_t i = 0; i < json_array_size(r->user_names); i++)
+        report_file(r, "users", kap_json_text(json_array_get(r->user_names, i)), files);
     for (size_t i = 0; i < json_array_size(schedules); i++)
         report_file(r, "schedules", kap_json_get_str(json_array_get(schedules, i), "id"), files);
     list_references(r, references);

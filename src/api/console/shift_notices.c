@@ -68,6 +68,8 @@ struct kap_shift_announcer {
     struct kap_timer timer;
     /* The wall-clock time up to which shifts have been announced. Only the timer uses it. */
     int64_t done_ns;
+    /* The state that kap_oncall_list_shift_starts() keeps. Only the timer uses it. */
+    json_t *seen;
     /* Set when the announcer is freed, to end the wait for another member's call. */
     _Atomic bool cancel;
 };
@@ -102,9 +104,8 @@ static bool send_notices(void *ctx, struct kap_shared_call_result *ret)
 
 static void announce_shift(struct kap_shift_announcer *a, const struct kap_shift_start *start)
 {
-    KAP_AUTO_FREE char *name = kap_asprintf("%.*s/%lld", KAP_STR_ARG(start->schedule), (long long)start->time_ns);
     const struct kap_shared_call_spec spec = { .task = KAP_STR("oncall:shifts"), /* No task has such an ID. */
-                                               .name = kap_str(name),
+                                               .name = start->key,
                                                .most_ns = CALL_NS,
                                                .cancel = &a->cancel,
                                                .run = send_notices,
@@ -121,7 +122,7 @@ static int64_t on_timer(void *ctx)
     const int64_t until_ns = kap_clock_wall(a->api->clock) - LAG_NS;
     struct kap_shift_start *starts;
     const size_t n = kap_oncall_list_shift_starts(a->api->oncall, KAP_MAX(a->done_ns, until_ns - OLDEST_NS), until_ns,
-                                                  arena, &starts);
+                                                  a->seen, arena, &starts);
     a->done_ns = until_ns;
     /* A server that was removed from its cluster still has the schedules, which the cluster announces. */
     for (size_t i = 0; i < n && !a->cancel && !kap_cluster_is_removed(a->api->cluster); i++)
@@ -135,6 +136,7 @@ struct kap_shift_announcer *kap_shift_announcer_new(const struct kap_api *api, s
     a->api = api;
     a->shared_calls = shared_calls;
     a->done_ns = kap_clock_wall(api->clock);
+    a->seen = json_object();
     if (!kap_is_shadow())
         kap_timer_start(&a->timer, "shift notices", on_timer, a, INTERVAL_NS);
     return a;
@@ -146,5 +148,6 @@ void kap_shift_announcer_free(struct kap_shift_announcer *a)
         return;
     a->cancel = true;
     (void)kap_timer_stop(&a->timer);
+    json_decref(a->seen);
     kap_free(a);
 }

@@ -6,6 +6,7 @@ import json
 import pathlib
 import re
 import sys
+import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
@@ -242,6 +243,24 @@ class Announcements(Team):
                 self.run_client(f'oncall override -to 1h {schedule} {person}')
             wait_for('the shift is announced', lambda p=person: len(self.list_told(f'On call for db: {p}. The next shift begins')) >= 2, 30)
         self.assertEqual([name for name, _ in self.messages], ['eva', 'chat', 'ben', 'chat'])
+        # These changes have no time of their own.
+        for command, person in (('delete override ' + re.search(r'Override (\S+): ben for db', self.run_client('oncall list'))[1], 'eva'),
+                                ('delete person -successor ben eva', 'ben')):
+            self.messages.clear()
+            self.run_client('oncall ' + command)
+            wait_for('the change is announced', lambda p=person: len(self.list_told(f'On call for db: {p}.')) >= 2, 30)
+            self.assertEqual([name for name, body in self.messages if body['message'].startswith('On call for db: ')], [person, 'chat'])
+
+    def test_a_file_can_ask_for_announcements_and_a_removal_names_the_file_of_a_login(self):
+        self.start(has_logins=True)
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name, text in (('schedules/web.yaml', 'rotations: [{people: ann}]\nannounce: {people: true, handler: db/chat}\n'),
+                           ('users/ann.yaml', 'type: normal\npermissions: [respond_api]\n')):
+            (folder / name).parent.mkdir()
+            (folder / name).write_text(text)
+        self.assertIn('+ schedule web', self.run_client(f'apply {folder}'))
+        self.assertIn('0 added, 0 changed', self.run_client(f'apply {folder}'))
+        self.assertIn('users/ann.yaml', self.run_client('oncall delete person -plan -successor eva ann'))
 
 
 if __name__ == '__main__':
