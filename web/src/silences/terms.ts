@@ -1,12 +1,11 @@
 /* Writes the terms of a filter, such as host=db-1, and the URL of the form for a new silence. Only the server reads filters. */
 import { type AlertRow, isIncidentRow, type Level } from '../api/types'
+import { escapeRegex } from '../lib/regex'
 import { route } from '../lib/router'
 
 /* These names mean a property of the alert. A tag with such a name is written as in "tag.topic". */
 const RESERVED_NAMES = ['topic', 'event', 'task', 'level', 'severity', 'alertname', 'no-data']
 export const escapeTagName = (tag: string): string => (RESERVED_NAMES.includes(tag) ? `tag.${tag}` : tag)
-
-export const escapeRegex = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
 
 /* Returns a term, with quotes if its value needs them. */
 export const formatTerm = (name: string, op: string, value: string): string =>

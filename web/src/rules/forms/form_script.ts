@@ -1,7 +1,7 @@
 /* Generates the script of a form, and recognizes the form of a saved script. Nothing in a script marks its form: it opens in a form if
  * that form generates exactly the same text. */
 
-import { escapeRegex } from '../../silences/terms'
+import { escapeRegex } from '../../lib/regex'
 import { listGroupTags, parseDatabase, splitList } from './entries'
 import { FORMS, type FormEntries, type RuleForm } from './forms'
 import { SIDES } from './script_parts'
