@@ -32,7 +32,7 @@ static const struct kap_flag flags[] = {
       "The fingerprint that the key of the member must have. Default: the first key is trusted, and "
       "its fingerprint is shown." },
     { KAP_FLAG_STRING, "token-file", &kap_ctl_member_flags.token_file,
-      "A file with the join token of a member that has an admin; - is standard input. Default: "
+      "A file with the join token of the server to be added; - is standard input. Default: "
       "KAPACITOR_JOIN_TOKEN; at a terminal it is asked for." },
     { KAP_FLAG_BOOL, "json", &as_json, "Print the response as JSON." },
     { KAP_FLAG_STRING, "database", &kap_ctl_queue_flags.database, "Only what goes to this database." },
