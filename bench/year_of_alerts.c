@@ -1,4 +1,4 @@
-/* Writes the alert history of the past year for a site of 1,000 hosts, for bench/report, and prints the numbers of its
+/* Writes the alert history of the past year for a site of 1,000 hosts, for bench/year_report, and prints the numbers of its
  * alerts and pages as JSON.
  *
  *     bench-year_of_alerts DATA_DIR/history ALERTS_A_DAY
