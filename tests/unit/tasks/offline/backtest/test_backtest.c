@@ -245,7 +245,7 @@ TEST(errors_of_the_rule_are_shown)
     put("half.txt", "cpu,host=a usage=1 1577836800\ncpu,host=a other=1 1577836860\n");
     OK(run(usual, CPU "|alert().warn(lambda: \"usage\" > 5).crit(lambda: \"usage\" > 9)", NULL, "half.txt", &r, &err),
        &err);
-    shows(rule(r, 0), "errors", "2");
+    shows(rule(r, 0), "errors", "1"); /* A point of a host counts once, although two conditions fail. */
     shows(rule(r, 0), "notifications", "0");
     assert_non_null(strstr(json_string_value(json_object_get(rule(r, 0), "error")), "alert2: "));
     json_decref(r);
