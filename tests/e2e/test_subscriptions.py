@@ -244,6 +244,29 @@ class Subscriptions(unittest.TestCase):
             influx.query(f'DROP SUBSCRIPTION "kapacitor-{influx_name(influx)}" ON d.autogen')
             wait_for('a subscription that was dropped is made anew', lambda: any(k[0] == 'd' for k in influx.subscriptions()))
 
+    def test_a_subscription_whose_token_is_not_known_yet_is_kept(self):
+        """A member that takes over may lack the token that its predecessor has just granted. A new subscription would lose points."""
+        influx = self.start_influxdb('of-predecessor')
+        influx.query('CREATE DATABASE d')
+        cluster = Cluster(sys.argv[1], ['successor'])
+        member, = cluster.members
+        member.set_influxdb(section(influx))
+
+        def list_urls():
+            return [urls[0] for key, (_, urls) in influx.subscriptions().items() if key[0] == 'd']
+        with cluster:
+            member.start()
+            url, = wait_for('the subscription', list_urls)
+            member.stop()
+            name, url = f'"kapacitor-{influx_name(influx)}" ON d.autogen', url[:40] + 'other' + url[45:]
+            influx.query(f'DROP SUBSCRIPTION {name}')
+            influx.query(f"CREATE SUBSCRIPTION {name} DESTINATIONS ANY '{url}'")
+            member.start()
+            self.assertEqual(member.request('POST', '/kapacitor/v1/subscriptions')[0], 204)
+            self.assertEqual(list_urls(), [url])
+            token = {'Authorization': 'Basic ' + base64.b64encode(url.removeprefix('http://').split('@')[0].encode()).decode()}
+            self.assertEqual([member.request('POST', f'/write?db={db}', 'm v=1', token)[0] for db in ('d', 'other')], [204, 401])
+
     def test_each_member_has_its_own_subscription(self):
         """Each member has a subscription of its own, as InfluxDB's writers of a subscription wait for its slowest destination;
         alerts of batch and stream tasks arrive once."""

@@ -198,6 +198,10 @@ struct target_sync {
     bool has_changed;
     /* The tokens that are in use, one per line. */
     struct kap_buf tokens;
+    /* The tokens that were valid before the subscriptions were read. Only these may be revoked, because a member that
+     * takes over as the coordinator may have created a subscription since. */
+    struct kap_str *granted;
+    size_t ngranted;
 };
 
 static bool is_listed(const struct kap_config_pairs *pairs, struct kap_str db, struct kap_str rp)
@@ -405,8 +409,20 @@ static enum kap_status create_subscription(struct target_sync *l, const struct k
     return KAP_OK;
 }
 
+/* Grants an unknown token that InfluxDB already sends, and returns whether that has worked. The former coordinator may
+ * have granted it a moment ago, and replacing the subscription would lose points. This gives nobody new rights, since
+ * whoever may create subscriptions may also read our tokens there. */
+static bool adopt_token(const struct target_sync *l, struct kap_str token, const struct kap_subscription *sub)
+{
+    const struct kap_subscription_tokens *tokens = l->round->s->opt.tokens;
+    for (size_t i = 0; i < l->ngranted; i++)
+        if (kap_str_eq(l->granted[i], token))
+            return false;
+    return tokens->grant(tokens->ctx, token, sub->db, sub->rp, NULL) == KAP_OK;
+}
+
 /* Returns whether an existing subscription can still deliver, and if so marks its socket or token as in use. It cannot
- * if another program has taken its UDP port, or if its token is not valid. */
+ * if another program has taken its UDP port, or if its token is for another database. */
 static bool is_usable(struct target_sync *l, const struct kap_subscription *sub)
 {
     int port = 0;
@@ -417,7 +433,7 @@ static bool is_usable(struct target_sync *l, const struct kap_subscription *sub)
         return true;
     const struct kap_subscription_tokens *tokens = l->round->s->opt.tokens;
     const struct kap_str token = kap_subscribe_find_token(sub->destinations[0]);
-    if (!tokens->is_valid(tokens->ctx, token, sub->db))
+    if (!tokens->is_valid(tokens->ctx, token, sub->db) && !adopt_token(l, token, sub))
         return false;
     kap_buf_addf(&l->tokens, "%.*s\n", KAP_STR_ARG(token));
     return true;
@@ -435,15 +451,13 @@ static bool is_token_in_use(const struct kap_buf *lines, struct kap_str token)
 static void revoke_unused_tokens(const struct target_sync *l)
 {
     const struct kap_subscription_tokens *tokens = l->round->s->opt.tokens;
-    struct kap_str *v;
-    size_t n;
+    const struct kap_str *v = l->granted;
     struct kap_error err;
     if (!l->options.token_prefix.p || !l->round->is_coordinator || (l->round->nmembers > 1 && !l->is_shared))
         /* Only a server that maintains all subscriptions may revoke. The list of tokens is shared, and does not say
          * which member owns one. */
         return;
-    tokens->list(tokens->ctx, l->round->arena, &v, &n);
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < l->ngranted; i++) {
         if (!kap_subscribe_is_token_for(v[i], kap_str(l->target->name)) || is_token_in_use(&l->tokens, v[i]))
             continue;
         if (tokens->revoke(tokens->ctx, v[i], &err) != KAP_OK)
@@ -655,6 +669,9 @@ static enum kap_status sync_target(const struct sync_round *round, struct target
         !(round->nmembers > 1 &&
           kap_str_is(make_subscription_name(round, kap_str(round->cluster_id)), t->subscription)))
         KAP_TRY(drop_by_name(l, kap_str(t->subscription), true, err));
+    const struct kap_subscription_tokens *tokens = round->s->opt.tokens;
+    if (l->options.token_prefix.p)
+        tokens->list(tokens->ctx, round->arena, &l->granted, &l->ngranted);
     enum kap_status st = kap_subscribe_read(round->s->client, kap_str(t->name), round->arena, &existing, err);
     if (st == KAP_OK) {
         set_subscription_name(t, l->receivers[0].name);

@@ -33,8 +33,8 @@ struct kap_subscriptions_member {
     bool alive;
 };
 
-/* Callbacks that manage the tokens in the URLs of subscriptions, with which InfluxDB authenticates when [http]
- * auth-enabled is set. A token that one member has granted is valid at every member. */
+/* Callbacks that manage the tokens in the URLs of subscriptions, with which InfluxDB authenticates. A token that one
+ * member has granted is valid at every member. */
 struct kap_subscription_tokens {
     void *ctx;
     enum kap_status (*grant)(void *ctx, struct kap_str token, struct kap_str db, struct kap_str rp,
