@@ -229,10 +229,10 @@ class Users(Guarded):
             self.assertEqual(got, want, name)
             self.refused(403, f'user {name} does not have "read" privilege for API endpoint "/kapacitor/v1/users"', 'GET',
                          '/users', user)
-        self.refused(403, 'user write does not have "delete" privilege for API endpoint "/kapacitor/v1/tasks/x"', 'DELETE',
-                     '/tasks/x', ('write', 'password'))
-        self.refused(403, 'user none does not have "write" privilege for API endpoint "/kapacitor/v1/loglevel"', 'POST',
-                     '/loglevel', ('none', 'password'), {'level': 'info'})
+        self.refused(403, 'user write does not have "delete" privilege for API endpoint "/kapacitor/v1/tasks/x": this needs the permission api',
+                     'DELETE', '/tasks/x', ('write', 'password'))
+        self.refused(403, 'user none does not have "write" privilege for API endpoint "/kapacitor/v1/loglevel": this needs the permission api',
+                     'POST', '/loglevel', ('none', 'password'), {'level': 'info'})
 
     def test_ping_tells_whether_a_login_is_right(self):
         """Clients of Kapacitor test a login with it. InfluxDB's needs none, as load balancers expect."""

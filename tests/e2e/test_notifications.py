@@ -202,7 +202,8 @@ class Notifications(unittest.TestCase):
     names = ('serverA',)
 
     def setUp(self):
-        self.cluster = Cluster(BUILD, self.names)
+        # Depending on the timing, a burst would combine two events that the table lists separately. ManyAtOnce covers bursts.
+        self.cluster = Cluster(BUILD, self.names, '[alert]\nsingle-messages = 0\n')
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.cluster.start()
         if len(self.names) > 1:
