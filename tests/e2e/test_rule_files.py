@@ -257,8 +257,8 @@ class Console(Site):
         self.addCleanup(browser.end)
         browser.screen(1440, 900, False)
         browser.open(f'{self.member.url}/tasks/a.Deep')
-        browser.sees('0 firing, 1 pending', seconds=30)
-        browser.until('document.querySelector("[aria-label=\'Rule Deep\'] svg")?.ariaLabel.includes("now 42")', 30)
+        browser.sees('0 firing, 1 pending', '1 of 1 series would alert', seconds=30)
+        browser.until('[...document.querySelectorAll("[aria-label=\'Rule Deep\'] svg")].some((e) => e.ariaLabel?.includes("now 42"))', 30)
         self.assertEqual(browser.eval('[...document.querySelectorAll("[aria-label=\'Rule Deep\'] :is(pre, td)")].map((e) => e.innerText)')[:3],
                          ['max_over_time(queue[5m]) > 7', '{instance="one", job="test", name="<img src=x>"}', '42'])
         self.assertEqual(browser.complaints(), [])
