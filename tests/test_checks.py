@@ -56,6 +56,12 @@ class Checks(unittest.TestCase):
         command = "echo '[  PASSED  ] 3 test(s).'; echo 'Ran 2 tests in 0.1s'; echo '10 passed, 0 failed  (1.0s)'"
         self.assertEqual(self.start_runner(command).communicate()[0].splitlines()[-1], '15 passed, 0 failed, 1 skipped')
 
+    def test_the_summary_names_the_unit_test_that_failed(self):
+        causes = ['[   LINE   ] --- test_x.c:7: error: Failure!', '[  FAILED  ] a_test', ' 2/3 kapacitor:unit / test_x   FAIL   1s   exit status 1']
+        command = ''.join(f"echo '{line}'; " for line in [' 1/3 kapacitor:unit / test_w   OK   1s', *causes]) + 'false'
+        summary = self.start_runner(command).communicate()[0].rpartition('FAIL first')[2]
+        self.assertEqual(summary.splitlines()[1:-2], ['    ' + line for line in causes])
+
     def test_a_continued_run_has_only_the_steps_that_have_not_passed(self):
         for command, options, code in ('false', [], 1), ('false', ['--continue'], 1), ('true', ['--continue'], 0), ('false', ['--continue'], 0):
             lines = self.start_runner(command, options=options).communicate()[0].splitlines()
