@@ -76,9 +76,9 @@ class Membership(WithCluster):
 
     def test_members(self):
         a, b, c, d = self.cluster.start().members
-        code, text = a.client('kapacitor-ctl', 'member', 'add', 'no-such-host.invalid:9091', check=False)
+        code, text = a.client('kapacitor-ctl', 'member', 'add', 'no-such..host:9091', check=False)
         self.assertNotEqual(code, 0)
-        self.assertIn('no-such-host.invalid', text)
+        self.assertIn('no-such..host', text)
         code, text = a.client('kapacitor-ctl', 'member', 'add', 'nonsense', check=False)
         self.assertNotEqual(code, 0)
         self.assertIn('nonsense', text)

@@ -165,9 +165,9 @@ TEST(names_are_resolved_and_failures_reported)
     FAILS(kap_gossip_join(w.hosts[0].net, "nonsense", &err), &err, "'nonsense' is no host:port");
     FAILS(kap_gossip_join(w.hosts[0].net, ":9090", &err), &err, "':9090' is no host:port");
     FAILS(kap_gossip_join(w.hosts[0].net, "a:99999", &err), &err, "'a:99999' is no host:port");
-    OK(kap_gossip_join(w.hosts[0].net, "no-such-host.invalid:9090", &err), &err);
+    OK(kap_gossip_join(w.hosts[0].net, "no-such..host:9090", &err), &err); /* No name server is asked for this. */
     assert_true(run_until(&w, join_failed, 20 * KAP_S));
-    assert_non_null(strstr(w.hosts[0].text, "no-such-host.invalid:9090: "));
+    assert_non_null(strstr(w.hosts[0].text, "no-such..host:9090: unknown host"));
     world_done(&w);
 }
 

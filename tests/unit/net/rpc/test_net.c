@@ -212,7 +212,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    for (int i = 0; i < 1000 && uv_run(&loop, UV_RUN_NOWAIT); i++)
+    for (int i = 0; i < PATIENCE_MS && uv_run(&loop, UV_RUN_NOWAIT); i++)
         usleep(1000);
     return uv_loop_close(&loop); /* busy: a handle was left open */
 }
@@ -355,7 +355,8 @@ TEST_WITH(test_failures_are_named, set_up, tear_down)
     const struct {
         const char *address, *error;
     } cases[] = {
-        { "no-such-host.invalid:9091", "unknown host" },
+        /* The resolver refuses this name without asking a name server, whose response may take many seconds. */
+        { "no-such..host:9091", "the name cannot be resolved on this machine (unknown host)" },
         { "127.0.0.1", "bad address" },
         { "127.0.0.1:1", "connection refused" },
     };
@@ -365,8 +366,7 @@ TEST_WITH(test_failures_are_named, set_up, tear_down)
                                  on_address_answer, &a);
         run_until(&a.answered);
         assert_int_not_equal(a.status, KAP_OK);
-        if (i > 0)
-            assert_string_equal(a.answer, cases[i].error);
+        assert_string_equal(a.answer, cases[i].error);
     }
     a.answered = false;
     a.mute = true;
