@@ -5,6 +5,7 @@
 #include "lang/lambda/lambda.h"
 #include "base/containers/buf.h"
 #include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
 #include "lang/lambda/input_types.h"
 #include "lang/lambda/internal.h"
 #include <math.h>
@@ -115,7 +116,7 @@ struct kap_lambda_state *kap_lambda_state_new(const struct kap_lambda *l)
 {
     if (!l->stateful)
         return NULL;
-    struct kap_lambda_state *s = KAP_NEW(struct kap_lambda_state);
+    struct kap_lambda_state *s = kap_small_calloc(sizeof *s);
     s->expr_hash = l->hash;
     kap_lambda_state_reset(s);
     return s;
@@ -123,7 +124,7 @@ struct kap_lambda_state *kap_lambda_state_new(const struct kap_lambda *l)
 
 void kap_lambda_state_free(struct kap_lambda_state *s)
 {
-    kap_free(s);
+    kap_small_free(s);
 }
 
 void kap_lambda_state_reset(struct kap_lambda_state *s)

@@ -1,7 +1,7 @@
 /* Implements alert_lambda_states.h, the states of an alert's expressions for each group. */
 #include "stream/nodes/alert/alert_lambda_states.h"
 
-#include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
 #include "stream/runtime/supplements.h"
 
 /* The states of one group, in the table `lambda_states` of struct state. */
@@ -48,7 +48,7 @@ static struct group_states *ensure_states(struct kap_node *n, struct state *s, c
     struct group_states *states = find_states(s, kg);
     if (states)
         return states;
-    states = KAP_NEW(struct group_states);
+    states = kap_small_calloc(sizeof *states);
     states->group = kg;
     for (int place = 0; place < LAMBDA_STATES; place++)
         if (get_lambda(s->compiled, place))
@@ -74,7 +74,7 @@ void alert_forget_lambda_states(struct kap_node *n, struct state *s, const struc
     kap_table_remove(&s->lambda_states, hash_group(kg), states);
     for (int place = 0; place < LAMBDA_STATES; place++)
         kap_lambda_state_free(states->v[place]);
-    kap_free(states);
+    kap_small_free(states);
     kap_node_charge(n, -(int64_t)sizeof *states);
 }
 
