@@ -170,22 +170,38 @@ static void report_contacts(const struct query *v, struct kap_str schedule, stru
     kap_free((void *)ids.v);
 }
 
+/* Returns the query by which a handler is explained. After a recovery, one that has not got the alert is explained as
+ * of the time at which that was worst. `worst` is the storage for that event. */
+static struct query choose_query(const struct query *present, const struct kap_handler *h, struct kap_event *worst)
+{
+    struct query query = *present;
+    if (has_ended(query.alert) && !has_got_alert(query.alert, h->id)) {
+        *worst = kap_event_borrow(present->ev);
+        worst->level = query.alert->worst;
+        worst->previous = worst->level_before = KAP_LEVEL_OK;
+        query.ev = worst;
+        query.wall_ns = query.alert->timestamps.reached_ns[worst->level];
+    }
+    return query;
+}
+
+/* Returns whether the handler matches the alert, or has got it. */
+static bool is_on_route(const struct query *present, const struct kap_handler *h)
+{
+    KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+    struct kap_event worst;
+    const struct query v = choose_query(present, h, &worst);
+    return (v.alert && has_got_alert(v.alert, h->id)) || !kap_topic_explain_mismatch(v.topic, h, "", v.ev, &ignored);
+}
+
 /* Calls `fn` for one handler. A handler that escalates is reported as the contacts of its schedule, unless it does not
- * apply and has notified nobody. After a recovery, a handler that has not got the alert is explained as of the time at
- * which that was worst. */
+ * apply and has notified nobody. */
 static void report_handler(const struct query *present, const struct kap_handler *h, const char *match,
                            void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
 {
     KAP_AUTO_BUF struct kap_buf mismatch = { 0 };
-    struct kap_event worst = kap_event_borrow(present->ev);
-    struct query query = *present;
-    const struct query *v = &query;
-    if (has_ended(v->alert) && !has_got_alert(v->alert, h->id)) {
-        worst.level = v->alert->worst;
-        worst.previous = worst.level_before = KAP_LEVEL_OK;
-        query.ev = &worst;
-        query.wall_ns = v->alert->timestamps.reached_ns[worst.level];
-    }
+    struct kap_event worst;
+    const struct query query = choose_query(present, h, &worst), *v = &query;
     const enum kap_unsent_reason reason = find_unsent_reason(v, h, match, &mismatch);
     const struct kap_topic_receiver handler = { h->id, h->type->kind, kap_buf_str(&mismatch).p, reason };
     if (h->type->escalates && v->ts->schedules.contacts && (reason == KAP_UNSENT_NO_REASON || has_contacts(v->alert)))
@@ -194,14 +210,20 @@ static void report_handler(const struct query *present, const struct kap_handler
         fn(ctx, &handler);
 }
 
+/* The handlers of the topic of posted alerts are routes, of which an alert takes few. The others are left out, unless
+ * it takes none. */
 static void report_all_handlers(const struct query *v, void (*fn)(void *ctx, const struct kap_topic_receiver *r),
                                 void *ctx)
 {
     const struct kap_topic *t = v->topic;
+    bool has_route = false;
+    for (size_t i = 0; kap_str_is(v->ev->topic, KAP_POSTED_TOPIC) && !has_route && i < t->ndefined; i++)
+        has_route = is_on_route(v, t->defined[i].handler);
     for (size_t i = 0; i < t->ninlines; i++)
         report_handler(v, t->inlines[i], "", fn, ctx);
     for (size_t i = 0; i < t->ndefined; i++)
-        report_handler(v, t->defined[i].handler, t->defined[i].spec.match, fn, ctx);
+        if (!has_route || is_on_route(v, t->defined[i].handler))
+            report_handler(v, t->defined[i].handler, t->defined[i].spec.match, fn, ctx);
 }
 
 /* The caller's callback, and the IDs of the receivers that it was called with. */
