@@ -279,10 +279,9 @@ bool convert_has_written_to(const char *dir)
     return has_files;
 }
 
-enum kap_status convert_in_memory(const char *path, const json_t *present, json_t **ret_files, json_t *losses,
-                                  struct kap_error *err)
+/* Returns a conversion whose earlier files are the server's handlers in the array `present`. */
+static struct conversion make_conversion_in_memory(const char *path, const json_t *present, struct kap_arena *arena)
 {
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct conversion cv = make_conversion(path, arena);
     cv.is_in_memory = true;
     for (size_t i = 0; i < json_array_size(present); i++) {
@@ -297,6 +296,44 @@ enum kap_status convert_in_memory(const char *path, const json_t *present, json_
         file->tree = json_incref(handler);
         (void)kap_map_put(cv.earlier, name, file);
     }
+    return cv;
+}
+
+/* Returns whether the route has handlers, and the server has none of them. */
+static bool is_new_route(const struct conversion *cv, const struct converted_route *route)
+{
+    for (size_t i = route->first; i < route->end; i++)
+        if (cv->handlers[i].former)
+            return false;
+    return route->end > route->first;
+}
+
+/* Converts the file of a finished conversion again, without its new routes. Returns the files, or NULL if no route is
+ * new. */
+static json_t *convert_without_new_routes(const struct conversion *whole, const json_t *present)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    bool *is_new = KAP_ARENA_ARRAY(arena, bool, whole->nnodes), has_new = false;
+    for (size_t i = 0; i < whole->nconverted_routes; i++) {
+        const struct converted_route *route = &whole->converted_routes[i];
+        is_new[route->node->position] = is_new_route(whole, route);
+        has_new |= is_new[route->node->position];
+    }
+    if (!has_new)
+        return NULL;
+    struct conversion cv = make_conversion_in_memory(whole->path, present, arena);
+    cv.is_omitted = is_new;
+    cv.nomitted = whole->nnodes;
+    json_t *files = convert_file(&cv) == KAP_OK ? json_incref(cv.files) : NULL;
+    release_conversion(&cv);
+    return files;
+}
+
+enum kap_status convert_in_memory(const char *path, const json_t *present, json_t **ret_files,
+                                  json_t **ret_without_new_routes, json_t *losses, struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct conversion cv = make_conversion_in_memory(path, present, arena);
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     (void)kap_program_read_file(path, &text, err); /* The conversion reports a failure. */
     const enum kap_status st = convert_file(&cv);
@@ -310,6 +347,8 @@ enum kap_status convert_in_memory(const char *path, const json_t *present, json_
         *ret_files = json_incref(cv.files);
     else
         *err = cv.error;
+    if (st == KAP_OK && ret_without_new_routes)
+        *ret_without_new_routes = convert_without_new_routes(&cv, present);
     release_conversion(&cv);
     return st;
 }

@@ -72,6 +72,12 @@ struct planned_handler {
     const json_t *former;
 };
 
+/* A route below the root. The planned handlers from `first` to before `end` are those of it and its children. */
+struct converted_route {
+    const struct node *node;
+    size_t first, end;
+};
+
 /* The state of converting one file. */
 struct conversion {
     const char *path;
@@ -97,6 +103,11 @@ struct conversion {
     size_t nhandlers;
     /* The numbers of nodes and of routes so far. */
     size_t nnodes, nroutes;
+    struct converted_route *converted_routes;
+    size_t nconverted_routes;
+    /* Says for each position of a node whether it is a route that is left out. It has `nomitted` items. */
+    const bool *is_omitted;
+    size_t nomitted;
     /* Maps each secret that was read from a file to the absolute path of that file. */
     json_t *secret_files;
     /* Maps the path that an ID would have without a number to the highest number that convert_make_id() has given

@@ -10,14 +10,16 @@
 #include <ctype.h>
 
 /* What a signature includes beside the topic, the receiver and the kind. */
-enum trait { ROUTE = 1, ADDRESS = 2, SETTINGS = 4, MATCH = 8 };
+enum trait { ROUTE = 1, ADDRESS = 2, SETTINGS = 4, MATCH = 8, TIMING = 16 };
 
 /* A handler of the earlier conversion. */
 struct candidate {
     const json_t *tree;
     const char *id, *route_key;
     bool is_taken;
-    /* The candidate with the same signature and the next lower ID. */
+    /* Its match requires more than the inferred route does, so it probably belongs to a removed child of that. */
+    bool is_narrower;
+    /* The candidate with the same signature that precedes it. */
     struct candidate *next;
 };
 
@@ -43,30 +45,42 @@ static struct kap_str name_route(struct conversion *cv, const char *id, const ch
     return kap_str(kap_arena_printf(cv->arena, "%.*s %s", KAP_STR_ARG(strip_numbers(id)), route_key));
 }
 
-/* Returns the route of a handler whose file names none. Its match begins with the matchers of its path, so that is the
+/* Returns whether the terms begin with a comparison by == or =~. The exclusion of a route rarely looks like that. */
+static bool begins_with_requirement(const char *terms)
+{
+    if (kap_str_has_prefix(kap_str(terms), KAP_STR(" AND ")))
+        terms += strlen(" AND ");
+    const char *label_end = *terms == '"' ? strstr(terms + 1, "\" ") : NULL;
+    return label_end && label_end[2] == '=';
+}
+
+/* Sets the route of a handler whose file names none. Its match begins with the matchers of its path, so that is the
  * receiver's route with the longest such beginning. `routes` is the set of name_route() of all planned handlers. */
-static const char *infer_route(struct conversion *cv, const struct kap_map *routes, const struct candidate *c)
+static void infer_route(struct conversion *cv, const struct kap_map *routes, struct candidate *c)
 {
     enum { MATCHERS_MAX = 64 };
-    const char *match = kap_json_get_cstr(c->tree, "match"), *end = match,
-               *found = convert_make_route_key(cv, KAP_STR(""));
+    const char *match = kap_json_get_cstr(c->tree, "match"), *end = match, *rest = match;
+    c->route_key = convert_make_route_key(cv, KAP_STR(""));
     for (int i = 0; i < MATCHERS_MAX && *end; i++) {
         const char *next = strstr(end + 1, " AND ");
         end = next ? next : end + strlen(end);
         const char *key = convert_make_route_key(cv, kap_strn(match, (size_t)(end - match)));
-        if (kap_map_get(routes, name_route(cv, c->id, key)))
-            found = key;
+        if (kap_map_get(routes, name_route(cv, c->id, key))) {
+            c->route_key = key;
+            rest = end;
+        }
     }
-    return found;
+    c->is_narrower = begins_with_requirement(rest);
 }
 
-static int compare_ids(const void *a, const void *b)
+static int compare_candidates(const void *a, const void *b)
 {
-    return strverscmp(((const struct candidate *)a)->id, ((const struct candidate *)b)->id);
+    const struct candidate *x = a, *y = b;
+    return x->is_narrower != y->is_narrower ? y->is_narrower - x->is_narrower : strverscmp(x->id, y->id);
 }
 
-/* Returns the earlier handlers in the order of their numbers. A file that was renamed or given another ID is
- * ignored. */
+/* Returns the earlier handlers in the order of their numbers, the narrower ones first. A file that was renamed or given
+ * another ID is ignored. */
 static struct candidate *list_candidates(struct conversion *cv, size_t *ret_n)
 {
     struct candidate *all = KAP_ARENA_ARRAY(cv->arena, struct candidate, kap_map_len(cv->earlier) + 1);
@@ -78,14 +92,15 @@ static struct candidate *list_candidates(struct conversion *cv, size_t *ret_n)
     *ret_n = 0;
     for (size_t i = 0; kap_map_next(cv->earlier, &i, &path, &value);) {
         const struct earlier_file *file = value;
-        struct candidate c = { file->tree, kap_json_get_cstr(file->tree, "id") };
+        struct candidate c = { file->tree, kap_json_get_cstr(file->tree, "id"), file->route_key };
         if (!kap_str_is(path, kap_arena_printf(cv->arena, "handlers/%s.yaml", c.id)))
             continue;
-        c.route_key = file->route_key ? file->route_key : infer_route(cv, routes, &c);
+        if (!c.route_key)
+            infer_route(cv, routes, &c);
         all[(*ret_n)++] = c;
     }
     kap_map_free(routes);
-    qsort(all, *ret_n, sizeof *all, compare_ids);
+    qsort(all, *ret_n, sizeof *all, compare_candidates);
     return all;
 }
 
@@ -106,6 +121,7 @@ static struct kap_str make_signature(struct conversion *cv, const struct candida
 {
     static const char *const always[] = { "topic", "kind", NULL };
     static const char *const settings[] = { "match", "group", "hours", NULL };
+    static const char *const timing[] = { "group", "hours", "repeat", NULL };
     static const char *const address[] = { "url",        "channel",         "channel-url", "chat-id",
                                            "to",         "routing-key",     "service-key", "user-key",
                                            "teams-list", "recipients-list", NULL };
@@ -116,6 +132,8 @@ static struct kap_str make_signature(struct conversion *cv, const struct candida
         kap_buf_addf(&text, "\n%s", kap_json_get_cstr(c->tree, "match"));
     if (traits & SETTINGS)
         add_members(&text, c->tree, settings);
+    if (traits & TIMING)
+        add_members(&text, c->tree, timing);
     if (traits & ADDRESS) {
         add_members(&text, json_object_get(c->tree, "options"), address);
         add_members(&text, workspace, address);
@@ -124,7 +142,7 @@ static struct kap_str make_signature(struct conversion *cv, const struct candida
 }
 
 /* Pairs the handlers that have no partner yet and are equal in these traits. Several equal ones are paired from the
- * last: the handler of a removed route is inferred to belong to its parent, whose own handler has a higher number. */
+ * last: the handler of a removed route is inferred to belong to its parent, whose own handler comes later. */
 static void pair_handlers(struct conversion *cv, struct candidate *candidates, size_t n, unsigned traits)
 {
     struct kap_map *by_signature = kap_map_new();
@@ -190,7 +208,7 @@ void convert_name_handlers(struct conversion *cv)
 {
     /* The last two rounds are for a destination with a new address, and for a route with edited matchers. */
     static const unsigned rounds[] = { ROUTE | ADDRESS | SETTINGS, ROUTE | ADDRESS, ROUTE, ADDRESS };
-    static const unsigned rounds_in_memory[] = { MATCH, ROUTE, 0 };
+    static const unsigned rounds_in_memory[] = { MATCH, ROUTE | TIMING, ROUTE, 0 };
     const char **ids = KAP_ARENA_ARRAY(cv->arena, const char *, cv->nhandlers + 1);
     size_t n;
     struct candidate *candidates = list_candidates(cv, &n);

@@ -335,12 +335,27 @@ static struct kap_matcher_list take_route_matchers(struct conversion *cv, struct
 {
     if (!node_use(cv, route, NODE_MAP))
         convert_report_error(cv, route, "a route cannot be empty");
-    const struct kap_matcher_list matchers = take_matchers(cv, route, "");
-    for (size_t i = 0; i < matchers.n; i++)
-        if (kap_str_is(matchers.v[i].name, "time"))
-            convert_report_error(
-                cv, route, "a label \"time\" cannot select handlers, as `match` has the event's time by that name");
-    return matchers;
+    return take_matchers(cv, route, "");
+}
+
+/* Removes the matchers of the label "time" and reports a loss, because `match` has the event's time by that name.
+ * Returns whether they accept an alert without that label. */
+static bool remove_time_matchers(struct conversion *cv, const struct node *route, struct kap_matcher_list *list)
+{
+    bool accepts = true;
+    size_t kept = 0;
+    for (size_t i = 0; i < list->n; i++) {
+        if (!kap_str_is(list->v[i].name, "time")) {
+            list->v[kept++] = list->v[i];
+            continue;
+        }
+        accepts &= kap_matcher_matches_value(&list->v[i], KAP_STR(""));
+        kap_matcher_done(&list->v[i]);
+        convert_report_loss(cv, route,
+                            "a label \"time\" cannot select handlers, so alerts are routed as if they lacked it");
+    }
+    list->n = kept;
+    return accepts;
 }
 
 /* Converts the route's children recursively, and then the route itself, which gets the alerts that match no child. */
@@ -350,13 +365,23 @@ static void convert_route(struct conversion *cv, struct node *route, struct rout
     const struct condition *earlier = filter.excluded, *all = filter.excluded;
     take_settings(cv, route, &settings);
     for (struct node *child = node_take_first(cv, route, "routes", NODE_LIST); child; child = child->next) {
+        if (child->position < cv->nomitted && cv->is_omitted[child->position])
+            continue;
         if (++cv->nroutes > ROUTES_MAX) {
             convert_report_error(cv, child, "a configuration can have at most %d routes", ROUTES_MAX);
             break;
         }
-        const struct kap_matcher_list matchers = take_route_matchers(cv, child);
+        struct kap_matcher_list matchers = take_route_matchers(cv, child);
+        if (!remove_time_matchers(cv, child, &matchers)) {
+            kap_matcher_list_done(&matchers);
+            node_use_all(child);
+            continue;
+        }
+        const size_t first = cv->nhandlers;
         convert_route(cv, child, (struct route_filter){ add_condition(cv, filter.required, matchers), earlier },
                       settings);
+        cv->converted_routes = KAP_ARENA_GROW(cv->arena, cv->converted_routes, cv->nconverted_routes);
+        cv->converted_routes[cv->nconverted_routes++] = (struct converted_route){ child, first, cv->nhandlers };
         if (!node_take_bool(cv, child, "continue", false))
             earlier = add_condition(cv, earlier, matchers);
         all = add_condition(cv, all, matchers);

@@ -31,6 +31,14 @@ static void add_converted_file(struct definitions *all, const char *name, json_t
                               kap_str(text ? text : ""));
 }
 
+static void add_converted_files(struct definitions *all, const char *path, json_t *files)
+{
+    all->alertmanager.path = kap_strdup(path);
+    all->alertmanager.sections = json_object();
+    for (void *it = json_object_iter(files); it; it = json_object_iter_next(files, it))
+        add_converted_file(all, json_object_iter_key(it), json_object_iter_value(it));
+}
+
 /* Adds a handler with an error, which stands for the file. A message "PATH:LINE: CAUSE" is split into its place and its
  * cause. */
 static void add_broken_file(struct definitions *all, const char *path, const char *message)
@@ -42,7 +50,8 @@ static void add_broken_file(struct definitions *all, const char *path, const cha
                                             .error = kap_strdup(end ? end + 2 : message) };
 }
 
-void alertmanager_file_add(struct definitions *all, const char *dir, const struct definitions *current)
+void alertmanager_file_add(struct definitions *all, const char *dir, const struct definitions *current,
+                           struct definitions *without_new_routes)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/" ALERTMANAGER_FILE, dir);
     struct kap_error err;
@@ -57,17 +66,18 @@ void alertmanager_file_add(struct definitions *all, const char *dir, const struc
                                         "harmless", true));
         return;
     }
-    json_auto_t *present = list_present_handlers(all, current), *files = NULL;
-    if (convert_in_memory(path, present, &files, all->rules.warnings, &err) == KAP_OK) {
-        all->alertmanager.path = kap_strdup(path);
-        all->alertmanager.sections = json_object();
-    } else {
+    json_auto_t *present = list_present_handlers(all, current), *files = NULL, *fewer_files = NULL;
+    if (convert_in_memory(path, present, &files, without_new_routes ? &fewer_files : NULL, all->rules.warnings, &err) ==
+        KAP_OK)
+        add_converted_files(all, path, files);
+    else
         add_broken_file(all, path, err.msg);
-    }
-    for (void *it = json_object_iter(files); it; it = json_object_iter_next(files, it))
-        add_converted_file(all, json_object_iter_key(it), json_object_iter_value(it));
     definitions_sort(all);
     definitions_refuse_duplicates(all);
+    if (without_new_routes && fewer_files) {
+        add_converted_files(without_new_routes, path, fewer_files);
+        definitions_sort(without_new_routes);
+    }
 }
 
 bool alertmanager_file_has(const struct definitions *all, const struct definition *d)

@@ -400,9 +400,10 @@ static void report_outcome(const struct definitions *current, const struct defin
         apply_report_edit(r, names->singular, d->id, &history, kap_buf_str(&outcome->diff).p);
         return;
     }
-    if (outcome->differs)
+    if (outcome->differs && !(d->kind == DEFINITION_HANDLER && json_object_get(r->yielding_handlers, d->id)))
         apply_report_update(r, !on_server, names->singular, d->id, &history, kap_buf_str(&outcome->diff).p);
-    r->unchanged += !outcome->differs;
+    else
+        r->unchanged++;
     r->uncompared += !outcome->differs && d->is_blind && !history.is_recorded && secrets_has_hidden_parts(d);
     sources_confirm(&r->sources, names->folder, d->id);
 }
@@ -823,6 +824,8 @@ static void free_run(struct apply_run *r)
     json_decref(r->changed_sections);
     json_decref(r->disabled_sections);
     json_decref(r->pages);
+    json_decref(r->yielding_handlers);
+    definitions_done(&r->without_new_routes);
     apply_free_access(r);
     sources_done(&r->sources);
 }
@@ -860,8 +863,8 @@ static bool check_prune_all(const char *dir, const struct definitions *wanted, s
 
 /* --- The three states --- */
 
-/* Reads the secrets, unless the plan is blind, and adds the digests of the definitions to the run's sources. */
-static void read_secrets(struct definitions *wanted, struct apply_run *r)
+/* Reads the secrets, unless the plan is blind, and adds the digests of the definitions to `sources`. */
+static void read_secrets(struct definitions *wanted, struct sources *sources)
 {
     for (size_t i = 0; i < wanted->n; i++) {
         struct definition *d = &wanted->v[i];
@@ -870,13 +873,13 @@ static void read_secrets(struct definitions *wanted, struct apply_run *r)
             continue;
         KAP_AUTO_FREE char *file = kap_task_file_shorten_path(d->path);
         json_auto_t *masked = secrets_mask_file(wanted, d);
-        sources_add_file(&r->sources, folder, d->id, alertmanager_file_has(wanted, d) ? ALERTMANAGER_FILE : file,
-                         masked, d->unresolved_body);
-        d->is_blind = sources_is_blind(&r->sources, folder);
+        sources_add_file(sources, folder, d->id, alertmanager_file_has(wanted, d) ? ALERTMANAGER_FILE : file, masked,
+                         d->unresolved_body);
+        d->is_blind = sources_is_blind(sources, folder);
         if (d->is_blind)
             continue;
         secrets_resolve(d);
-        sources_add_secrets(&r->sources, folder, d->id, d->body);
+        sources_add_secrets(sources, folder, d->id, d->body);
     }
 }
 
@@ -896,6 +899,37 @@ static void consult_records(struct definitions *wanted, const struct definitions
         d->is_settled = history.keeps_edit || (d->is_blind && history.is_same_file && !history.edit);
         d->has_hidden_change = d->is_blind && history.is_recorded && !d->is_settled && secrets_has_hidden_parts(d);
     }
+}
+
+static bool differ_only_in_match(const struct definition *a, const struct definition *b)
+{
+    json_auto_t *x = json_copy(a->body), *y = json_copy(b->body);
+    json_object_del(x, "match");
+    json_object_del(y, "match");
+    return json_equal(x, y) && !json_equal(a->body, b->body);
+}
+
+/* Sets `r->yielding_handlers`. Such a handler would be exactly as it was last applied if the new routes were absent, so
+ * a route that is moved or edited in the same commit is still reported. */
+static enum kap_status find_yielding_handlers(struct kap_client *c, const struct definitions *wanted,
+                                              struct apply_run *r, struct kap_error *err)
+{
+    struct definitions *fewer = &r->without_new_routes;
+    if (fewer->n == 0)
+        return KAP_OK;
+    struct sources sources = sources_copy_records(&r->sources);
+    read_secrets(fewer, &sources);
+    const enum kap_status st = sources_compare(&sources, c, err);
+    r->yielding_handlers = json_object();
+    for (size_t i = 0; i < fewer->n; i++) {
+        const struct definition *d = &fewer->v[i], *file = definitions_find(wanted, d->kind, d->id);
+        const struct source_history history = sources_get_history(&sources, definition_names[d->kind].folder, d->id);
+        if (d->kind == DEFINITION_HANDLER && file && history.is_same_file && !history.edit &&
+            (d->is_blind || history.has_same_secrets) && differ_only_in_match(d, file))
+            json_object_set_new(r->yielding_handlers, d->id, json_true());
+    }
+    sources_done(&sources);
+    return st;
 }
 
 /* --- The command --- */
@@ -938,12 +972,13 @@ static enum kap_status apply_directory(struct kap_client *c, const char *dir, st
 {
     KAP_TRY(definitions_fetch(c, current, err));
     KAP_TRY(sources_fetch(&r->sources, c, dir, err));
-    alertmanager_file_add(wanted, dir, current);
+    alertmanager_file_add(wanted, dir, current, &r->without_new_routes);
     if (options.prune_all && !check_prune_all(dir, wanted, r))
         return KAP_OK;
-    read_secrets(wanted, r);
+    read_secrets(wanted, &r->sources);
     apply_read_access(dir, wanted, r);
     KAP_TRY(sources_compare(&r->sources, c, err));
+    KAP_TRY(find_yielding_handlers(c, wanted, r, err));
     apply_list_changed_sections(r);
     fetch_silences(c, wanted, current, r);
     consult_records(wanted, current, r);

@@ -10,6 +10,7 @@
 
 #include "commands.h"
 #include "definitions/apply_sources.h"
+#include "definitions/definitions.h"
 
 /* What happens to a definition. APPLY_KEPT means that only the server has it, and that it is not removed. APPLY_EDITED
  * means that a change on the server stays, because the file is unchanged. APPLY_CHANGE_KINDS is the number of
@@ -43,6 +44,11 @@ struct apply_run {
     /* Arrays with the names of the configuration sections whose files are new or have changed. The second has those
      * whose files switch their service off. */
     json_t *changed_sections, *disabled_sections;
+    /* What alertmanager.yml would define without the routes that this run adds. It is empty if it adds none. */
+    struct definitions without_new_routes;
+    /* The set of the IDs of handlers whose `match` changes only to leave alerts to these routes, or NULL. They are
+     * stored, but reported as unchanged, because their own routes are. */
+    json_t *yielding_handlers;
     /* The server's response about the alerts that stop or start paging, or NULL if there are none. */
     json_t *pages;
     /* The changes are refused, because some alerts stop paging or the server has not checked that. */
@@ -64,8 +70,6 @@ void apply_report_edit(struct apply_run *r, const char *kind, const char *id, co
 /* Counts a failure of the definition with this kind and ID, adds it to the JSON report, and prints it to standard
  * error. `path` is the definition's file, or NULL. */
 void apply_report_failure(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message);
-struct definition;
-struct definitions;
 /* Returns true if a failure was already reported for a definition of this kind and ID. */
 bool apply_has_failed(const struct apply_run *r, const struct definition *d);
 /* Prints the report, and returns the exit code. */

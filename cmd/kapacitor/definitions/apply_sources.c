@@ -59,6 +59,16 @@ enum kap_status sources_fetch(struct sources *s, struct kap_client *c, const cha
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
+struct sources sources_copy_records(const struct sources *s)
+{
+    return (struct sources){ s->is_plan,
+                             s->overwrites,
+                             kap_strdup(s->owner),
+                             json_incref(s->records),
+                             .files = json_object(),
+                             .may_change = json_incref(s->may_change) };
+}
+
 void sources_done(struct sources *s)
 {
     kap_free(s->owner);

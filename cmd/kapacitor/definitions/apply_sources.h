@@ -40,6 +40,8 @@ struct source_history {
 
 /* Reads the owner of the directory, and fetches the records. Call sources_done() also after a failure. */
 enum kap_status sources_fetch(struct sources *s, struct kap_client *c, const char *dir, struct kap_error *err);
+/* Returns sources with the same records and flags, and without files. The caller calls sources_done(). */
+struct sources sources_copy_records(const struct sources *s);
 void sources_done(struct sources *s);
 bool sources_is_blind(const struct sources *s, const char *folder);
 /* Returns whether any definition has a record. */

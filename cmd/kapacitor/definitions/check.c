@@ -296,7 +296,7 @@ static void check_directory(struct check_run *r, const char *dir)
         report_file(r, dir, true, err.msg);
         return;
     }
-    alertmanager_file_add(&all, dir, NULL);
+    alertmanager_file_add(&all, dir, NULL, NULL);
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
         if (all.nested_file[kind])
             report_file(r, all.nested_file[kind], options.strict, DEFINITIONS_IN_SUBFOLDER);

@@ -204,7 +204,7 @@ static enum kap_status skip_routes(struct export_run *r, struct kap_error *err)
 {
     struct definitions all;
     KAP_TRY(definitions_read(r->dir, &all, err));
-    alertmanager_file_add(&all, r->dir, &r->on_server);
+    alertmanager_file_add(&all, r->dir, &r->on_server, NULL);
     for (size_t i = 0; i < r->on_server.n; i++) {
         const struct definition *file = definitions_find(&all, r->on_server.v[i].kind, r->on_server.v[i].id);
         r->on_server.v[i].is_rule |= file && alertmanager_file_has(&all, file);

@@ -103,7 +103,7 @@ static enum kap_status open_site(const char *path, struct site *site, struct kap
     if (!dir)
         return kap_fail(err, KAP_ENOTFOUND, "no folder above it has handlers or " ALERTMANAGER_FILE);
     KAP_TRY(definitions_read(dir, &all, err));
-    alertmanager_file_add(&all, dir, NULL);
+    alertmanager_file_add(&all, dir, NULL, NULL);
     const enum kap_status st = add_definitions(site, &all, err);
     definitions_done(&all);
     return st;

@@ -2,9 +2,10 @@
 import json
 import re
 import subprocess
+import time
 import unittest
 
-from cluster import wait_delivered, wait_equal
+from cluster import wait_delivered, wait_equal, wait_for
 from git_site import SCHEDULE, GitSite
 
 ROUTES = """route:
@@ -45,7 +46,7 @@ class Applied(GitSite):
         self.write({'alertmanager.yml': ROUTES.replace('  routes:\n', '  routes:\n  - {matchers: [team=new], receiver: teams}\n')})
         added = {f'handler alertmanager/teams.{n}' for n in (5, 6)}
         changes = self.list_changes('-plan', user='reader')
-        self.assertEqual(changes, {'changed handler alertmanager/rest'} | {f'added {handler}' for handler in added})
+        self.assertEqual(changes, {f'added {handler}' for handler in added})
         self.assertEqual(self.list_changes(), changes)
         self.assertEqual(self.list_changes(), set())
         self.post_alert('Fresh', team='new')
@@ -88,6 +89,79 @@ class Applied(GitSite):
             self.write(files)
             self.assertRegex(self.apply('-prune-all', code=3).stderr, error)
             self.assertEqual(self.server.get('/alerts/topics/alertmanager/handlers'), before)
+
+
+class ManyRoutes(GitSite):
+    """The routes test different labels, so the match of each has to exclude all earlier ones."""
+    ROUTES = [f'{{matchers: [l{n}=x], receiver: r{n % 4}}}' for n in range(13)] + ['{matchers: [l13=x], receiver: r1, active_time_intervals: [rarely]}']
+    NEW = '{matchers: [team=new], receiver: r1}'
+
+    def write_routes(self, routes, first_url='r0'):
+        receivers = [f"{{name: r{n}, webhook_configs: [{{url: 'URL/{first_url if n == 0 else f'r{n}'}', send_resolved: {n != 2}}}]}}" for n in range(4)]
+        self.write({'alertmanager.yml': f"""
+            route: {{receiver: r3, group_by: [alertname], group_wait: 0s, group_interval: 1s, routes: [{', '.join(routes)}]}}
+            receivers: [{', '.join(receivers)}]
+            time_intervals: [{{name: rarely, time_intervals: [{{times: [{{start_time: '03:00', end_time: '03:01'}}]}}]}}]
+            """})
+
+    def setUp(self):
+        super().setUp()
+        self.start()
+        self.write_routes(self.ROUTES)
+        self.apply()
+
+    def test_a_new_first_route_is_the_only_change_and_repeats_nothing(self):
+        names = [f'Open{n}x' for n in range(13)]
+        for n, name in enumerate(names):
+            self.post_alert(name, **{f'l{n}': 'x'})
+        expected = [[f'/r{n % 4}'] for n in range(13)]
+        wait_equal('the notifications', lambda: [self.list_paths(name) for name in names], expected)
+        self.write_routes([self.NEW, *self.ROUTES])
+        for flags, user in (['-plan'], 'reader'), (['-plan'], 'root'), ([], 'root'):
+            self.assertEqual(self.list_changes(*flags, user=user), {'added handler alertmanager/r1.5'})
+        self.assertEqual(self.list_changes('-plan', user='reader'), set())
+        self.post_alert('Fresh', team='new', l0='x')
+        wait_equal('only the new route', lambda: self.list_paths('Fresh'), ['/r1'])
+        wait_delivered([self.server])
+        self.assertEqual([self.list_paths(name) for name in (*names, 'Fresh')], [*expected, ['/r1']])
+
+    def test_a_parent_keeps_its_handler_when_a_later_child_is_removed(self):
+        for child in '{matchers: [team=new]}', '{matchers: [team!=old], repeat_interval: 1h}', '{matchers: [team!=old], group_by: [a]}':
+            self.write_routes([*self.ROUTES, child])
+            self.assertEqual(self.list_changes(), {'added handler alertmanager/r3.5'})
+            self.write_routes(self.ROUTES)
+            for flags, user in (['-plan'], 'reader'), ([], 'root'):
+                self.assertEqual(self.list_changes(*flags, user=user), {'removed handler alertmanager/r3.5', 'changed handler alertmanager/r3.4'})
+
+    def test_a_new_route_hides_no_other_change(self):
+        *others, before_last, last = self.ROUTES
+        for routes, url, changed in (([*others, last, before_last], 'r0', ['r0.4', 'r1.4']),
+                                     ([*others, before_last.replace('}', ', continue: true}'), last], 'r0', ['r1.4']),
+                                     (self.ROUTES, 'moved', ['r0', 'r0.2', 'r0.3', 'r0.4'])):
+            self.write_routes([self.NEW, *routes], url)
+            for user in 'reader', 'root':
+                shown = self.list_changes('-plan', user=user) - {'changed handler alertmanager/r3.4'}  # The root excludes all, in their order.
+                self.assertEqual(shown, {'added handler alertmanager/r1.5'} | {f'changed handler alertmanager/{name}' for name in changed})
+
+    def test_why_shows_the_route_that_an_alert_took(self):
+        def list_handlers(*flags):
+            return [row['handler'] for row in json.loads(self.run_client('alert', 'why', '-json', *flags, alert).stdout)['receivers']]
+
+        alert = 'alertmanager/Down{l6="x"}'
+        self.post_alert('Down', l6='x')
+        wait_equal('the notification', lambda: self.list_paths('Down'), ['/r2'])
+        self.assertEqual(list_handlers(), ['r2.2'])
+        wait_equal('the history', lambda: [row['handler'] for row in self.server.get('/alerts/why/alertmanager/Down%7Bl6=%22x%22%7D?at=2099-01-01T00:00:00Z')['receivers']],
+                   ['r2.2'])
+        self.server.request('POST', '/api/v2/alerts', [{'labels': {'alertname': 'Down', 'l6': 'x'}, 'endsAt': time.strftime('%FT%TZ', time.gmtime())}])
+        wait_for('its end', lambda: self.run_client('alert', 'why', alert).stdout.startswith('OK'))
+        self.assertEqual(list_handlers(), ['r2.2'], 'although its match excludes recoveries')
+
+        self.server.request('DELETE', '/kapacitor/v1/alerts/topics/alertmanager/handlers/r3.4')
+        alert = 'alertmanager/Stray'
+        self.post_alert('Stray')
+        wait_for('the alert', lambda: 'Stray' in self.run_client('alert', 'list').stdout)
+        self.assertEqual(len(list_handlers()), len(self.ROUTES), 'each explains why nobody has it')
 
 
 class WithoutServer(GitSite):
@@ -137,6 +211,14 @@ class WithoutServer(GitSite):
         for case, error in (({'labels': {'team': 'web'}, 'notifies': ['teams']}, 'depends on the time'), ({'labels': {}}, 'notifies'),
                             ({'labels': {}, 'notifies': [], 'when': friday}, 'when'), ({'labels': {}, 'notifies': [], 'at': 'friday'}, 'friday')):
             self.assertIn(error, run(case, code=1))
+
+    def test_a_matcher_of_the_label_time_loses_only_itself(self):
+        self.write({'alertmanager.yml': ROUTES.replace('team=db, severity=critical', 'team=db, severity=critical, time=~night.*')
+                                              .replace('[team=db]', '[time!=day, team=db]'),
+                    'tests/routes.test.yaml': 'routes: [{labels: {team: db, severity: critical}, notifies: [teams]}, {labels: {}, notifies: [rest]}]'})
+        report = self.run_client('check', '-strict', self.site, user=None, code=1).stderr
+        self.assertEqual(re.findall(r'yml:(\d+): error: .*"time" cannot select', report), ['6', '7'])
+        self.run_client('test', self.site, user=None)
 
     def test_convert_keeps_a_mail_with_a_templated_sender_and_lists_of_teams(self):
         self.write({'am.yml': """
