@@ -52,6 +52,7 @@ static const struct kap_syntax responding[] = {
     { "silence list", "List the silences.", "", "", NULL, "json" },
     { "silence add", "Mute the matching alerts, and print the silence's ID.", "[FILTER...] [DURATION]",
       "-comment deploy topic=cpu 'host=web*' 2h" },
+    { "silence import", "Take over the silences of an Alertmanager.", "URL", "http://alertmanager:9093", NULL, "" },
     { "silence delete", "End silences.", "ID...", "deploy", "silence remove", "", "<silences>" },
     { "oncall", "Show who is on call, and override shifts." },
     { "oncall list", "Show who is on call in each schedule.", "", "", NULL, "json" },

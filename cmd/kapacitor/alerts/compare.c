@@ -12,6 +12,7 @@
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
 #include "base/network/url.h"
+#include "alerts/alertmanager_client.h"
 #include "alerts/compare_alertmanager.h"
 #include "alerts/level_changes.h"
 #include "client/output/table.h"
@@ -39,7 +40,7 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "near", &near, "Times that differ by less are equal. Default: 10s." },
     { KAP_FLAG_STRING, "collect", &collect,
       "Do not compare: write the changes of a server's alerts to this file until interrupted. For a Kapacitor of "
-      "InfluxData, which keeps no history." },
+      "InfluxData or an Alertmanager, which keep no history." },
     { KAP_FLAG_STRING, "every", &every,
       "With -collect or an Alertmanager: how often the server is asked. Default: 10s." },
     { KAP_FLAG_STRING, "for", &collect_for, "With -collect or an Alertmanager: end after this time." },
@@ -524,15 +525,14 @@ static int run_collect(const char *url)
     struct kap_client *c = NULL;
     struct kap_error err;
     int64_t every_ns, for_ns;
-    if (compare_is_alertmanager(url))
-        return kap_command_usage_error("An Alertmanager needs no -collect: name both servers, and add -for.");
+    const bool is_alertmanager = alertmanager_is_at(url);
     enum kap_status st = read_duration("every", every, DEFAULT_EVERY_NS, &every_ns, &err);
     if (st == KAP_OK)
         st = read_duration("for", collect_for, 0, &for_ns, &err);
     if (st == KAP_OK)
-        st = kap_program_connect(url, false, &c, &err);
+        st = is_alertmanager ? alertmanager_connect(url, &c, &err) : kap_program_connect(url, false, &c, &err);
     if (st == KAP_OK)
-        st = changes_collect(c, collect, every_ns, for_ns, &err);
+        st = changes_collect(c, is_alertmanager, collect, every_ns, for_ns, &err);
     kap_client_free(c);
     return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
@@ -562,7 +562,7 @@ static int run_compare(struct kap_client *client, const struct kap_command *self
         return n == 1 ? run_collect(args[0]) : kap_command_usage_error("Must name the server");
     if (n != 2)
         return kap_command_usage_error("Must name two servers, or files");
-    if (kap_url_is_http(kap_str(args[0])) && compare_is_alertmanager(args[0]))
+    if (kap_url_is_http(kap_str(args[0])) && alertmanager_is_at(args[0]))
         return run_trial(args[0], args[1]);
     enum kap_status st = read_duration("last", last, DEFAULT_LAST_NS, &last_ns, &err);
     if (st == KAP_OK)

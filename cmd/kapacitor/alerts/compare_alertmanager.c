@@ -3,6 +3,7 @@
  * that match, under the names of the receivers from which they were converted. */
 #include "alerts/compare_alertmanager.h"
 
+#include "alerts/alertmanager_client.h"
 #include "alerts/state/events/event.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -32,32 +33,11 @@ struct comparison {
 
 /* --- Asking the servers --- */
 
-/* The token of the environment is meant for Kapacitor, so an Alertmanager does not get it. */
-static enum kap_status connect_to_alertmanager(const char *url, struct kap_client **ret, struct kap_error *err)
-{
-    KAP_TRY(kap_program_connect(url, false, ret, err));
-    kap_client_set_token(*ret, KAP_STR(""));
-    return KAP_OK;
-}
-
-bool compare_is_alertmanager(const char *url)
-{
-    struct kap_client *c = NULL;
-    struct kap_error err;
-    json_auto_t *status = NULL;
-    if (connect_to_alertmanager(url, &c, &err) == KAP_OK &&
-        kap_client_call(c, "GET", "/ping", NULL, NULL, &err) == KAP_ENOTFOUND)
-        (void)kap_client_call_json(c, "GET", "/api/v2/status", NULL, &status, &err);
-    kap_client_free(c);
-    return json_object_get(status, "versionInfo") != NULL;
-}
-
 /* Adds the server's open alerts to the object `all`, by their fingerprints. */
 static enum kap_status fetch_alerts(struct kap_client *c, json_t *all, struct kap_error *err)
 {
     json_auto_t *list = NULL;
-    if (kap_client_call_json(c, "GET", "/api/v2/alerts", NULL, &list, err) != KAP_OK)
-        return kap_wrap(err, "%s", kap_client_get_url(c));
+    KAP_TRY(alertmanager_fetch_list(c, "/api/v2/alerts", &list, err));
     for (size_t i = 0; i < json_array_size(list); i++)
         json_object_set(all, kap_json_get_cstr(json_array_get(list, i), "fingerprint"), json_array_get(list, i));
     return KAP_OK;
@@ -279,7 +259,7 @@ int compare_with_alertmanager(const struct alertmanager_trial *trial)
     json_auto_t *equal = json_object(), *different = json_object(), *suspected = json_object(), *found = json_object();
     struct comparison c = { trial, .equal = equal, .different = different, .suspected = suspected, .found = found };
     struct kap_error err;
-    const bool has_looked = connect_to_alertmanager(trial->alertmanager_url, &c.alertmanager, &err) == KAP_OK &&
+    const bool has_looked = alertmanager_connect(trial->alertmanager_url, &c.alertmanager, &err) == KAP_OK &&
                             kap_program_connect(trial->kapacitor_url, false, &c.kapacitor, &err) == KAP_OK &&
                             keep_looking(&c, &err) == KAP_OK;
     const int code = has_looked ? print_summary(&c) : kap_program_report_error(&err);

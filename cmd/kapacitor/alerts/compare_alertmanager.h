@@ -4,7 +4,6 @@
 #ifndef KAP_CMD_KAPACITOR_COMPARE_ALERTMANAGER_H
 #define KAP_CMD_KAPACITOR_COMPARE_ALERTMANAGER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct alertmanager_trial {
@@ -15,8 +14,6 @@ struct alertmanager_trial {
     int64_t near_ns;
 };
 
-/* Returns whether an Alertmanager responds at the URL. */
-bool compare_is_alertmanager(const char *url);
 /* Prints each difference when it is found, and then a summary. Returns the exit code, which is KAP_EXIT_FAILED if there
  * are differences, or if no alert could be compared. */
 int compare_with_alertmanager(const struct alertmanager_trial *trial);

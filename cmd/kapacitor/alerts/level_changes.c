@@ -2,6 +2,9 @@
  * such a file by polling a server that has no history. level_changes.h explains the module and the file's format. */
 #include "alerts/level_changes.h"
 
+#include "alerts/alertmanager_client.h"
+#include "alerts/state/events/labels.h"
+#include "alerts/state/events/posted_event.h"
 #include "base/containers/map.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -190,6 +193,7 @@ enum kap_status changes_read(const char *path, struct changes *ret, struct kap_e
 /* The state of polling a server and appending the changes to a file. */
 struct collector {
     struct kap_client *client;
+    bool is_alertmanager;
     FILE *file;
     const char *path;
     /* The last known level of each alert, as {TOPIC: {ID: LEVEL}}. */
@@ -284,12 +288,51 @@ static enum kap_status poll_topics(struct collector *c, struct kap_error *err)
     return st;
 }
 
+/* Sets an alert of Alertmanager in `states`, under the ID that it has in Kapacitor. */
+static void add_posted_state(const json_t *alert, json_t *states)
+{
+    struct kap_event *ev = kap_event_new();
+    json_t *labels = json_object_get(alert, "labels");
+    ev->topic = KAP_STR(KAP_POSTED_TOPIC);
+    ev->task = kap_json_get_str(labels, "alertname");
+    kap_posted_event_set_labels(ev, labels);
+    json_object_setn_new(states, ev->id.p, ev->id.n,
+                         json_pack("{s:s, s:O*}", "level", kap_level_name(kap_labels_get_level(ev->tags)), "time",
+                                   json_object_get(alert, "startsAt")));
+    kap_event_unref(ev);
+}
+
+/* Polls an Alertmanager. It lists only open alerts, so one that is gone has ended now. */
+static enum kap_status poll_alertmanager(struct collector *c, struct kap_error *err)
+{
+    json_auto_t *alerts = NULL, *states = json_object(), *ended = json_pack("{s:s}", "level", "OK");
+    KAP_TRY(alertmanager_fetch_list(c->client, "/api/v2/alerts", &alerts, err));
+    if (!json_object_get(c->levels, KAP_POSTED_TOPIC))
+        json_object_set_new(c->levels, KAP_POSTED_TOPIC, json_object());
+    json_t *levels = json_object_get(c->levels, KAP_POSTED_TOPIC);
+    kap_json_set_time(ended, "time", kap_clock_wall(&kap_clock_system));
+    for (void *it = json_object_iter(levels); it; it = json_object_iter_next(levels, it))
+        json_object_set(states, json_object_iter_key(it), ended);
+    for (size_t i = 0; i < json_array_size(alerts); i++)
+        add_posted_state(json_array_get(alerts, i), states);
+    c->is_first_poll = false;
+    for (void *it = json_object_iter(states); it; it = json_object_iter_next(states, it)) {
+        json_auto_t *event = json_pack("{s:s, s:O}", "id", json_object_iter_key(it), "state",
+                                       json_object_iter_value(it));
+        KAP_TRY(record_event(c, KAP_POSTED_TOPIC, levels, event, err));
+        if (json_object_iter_value(it) == ended)
+            json_object_del(levels, json_object_iter_key(it));
+    }
+    return KAP_OK;
+}
+
 /* Writes the header line with the current time, the polling interval and the server's tasks. */
 static enum kap_status write_header(const struct collector *c, int64_t every_ns, struct kap_error *err)
 {
-    struct definitions all;
+    struct definitions all = { 0 };
     KAP_AUTO_BUF struct kap_buf since = { 0 }, every = { 0 };
-    KAP_TRY(definitions_fetch_tasks(c->client, &all, err));
+    if (!c->is_alertmanager)
+        KAP_TRY(definitions_fetch_tasks(c->client, &all, err));
     kap_time_rfc3339nano(&since, kap_clock_wall(&kap_clock_system));
     kap_duration_format_go(&every, every_ns);
     json_t *head = json_pack("{s:{s:s, s:s, s:o}}", "collected", "since", since.p, "every", every.p, "definitions",
@@ -326,7 +369,7 @@ static enum kap_status run_polling(struct collector *c, int64_t every_ns, int64_
     KAP_TRY(write_header(c, every_ns, err));
     for (;;) {
         struct kap_error why;
-        const enum kap_status st = poll_topics(c, &why);
+        const enum kap_status st = c->is_alertmanager ? poll_alertmanager(c, &why) : poll_topics(c, &why);
         if (st == KAP_ESTATE)
             return kap_fail(err, st, "%s", why.msg);
         if (st != KAP_OK && !last_poll_failed)
@@ -338,12 +381,15 @@ static enum kap_status run_polling(struct collector *c, int64_t every_ns, int64_
     }
 }
 
-enum kap_status changes_collect(struct kap_client *client, const char *path, int64_t every_ns, int64_t for_ns,
-                                struct kap_error *err)
+enum kap_status changes_collect(struct kap_client *client, bool is_alertmanager, const char *path, int64_t every_ns,
+                                int64_t for_ns, struct kap_error *err)
 {
-    struct collector c = {
-        .client = client, .path = path, .levels = json_object(), .counts = json_object(), .is_first_poll = true
-    };
+    struct collector c = { .client = client,
+                           .is_alertmanager = is_alertmanager,
+                           .path = path,
+                           .levels = json_object(),
+                           .counts = json_object(),
+                           .is_first_poll = true };
     restore_levels(&c);
     /* The file is private, because the tasks' scripts may contain secrets. */
     const int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);

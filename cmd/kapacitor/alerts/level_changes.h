@@ -49,8 +49,11 @@ void changes_done(struct changes *c);
 /* Appends a header line with the server's tasks to the file, then polls the server's alerts every `every_ns` and
  * appends their changes. Runs for `for_ns`, or forever if that is 0. It continues from the levels in an existing file.
  * For a new file, the first poll only sets the starting levels, and writes no changes. If a poll fails, the next one is
- * still made. Fails if the tasks cannot be fetched or the file cannot be written. */
-enum kap_status changes_collect(struct kap_client *c, const char *path, int64_t every_ns, int64_t for_ns,
-                                struct kap_error *err);
+ * still made. Fails if the tasks cannot be fetched or the file cannot be written.
+ *
+ * An Alertmanager has no tasks. Its alerts get the topic, IDs and levels that they have when posted to Kapacitor. Those
+ * that are open at the first poll are written too, because their beginning is known. */
+enum kap_status changes_collect(struct kap_client *c, bool is_alertmanager, const char *path, int64_t every_ns,
+                                int64_t for_ns, struct kap_error *err);
 
 #endif

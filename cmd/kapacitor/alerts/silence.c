@@ -6,6 +6,7 @@
  * the open alerts that it matches, and warns about flags that probably do not mean what the user intended. */
 #include "alerts/alert_names.h"
 #include "alerts/notify/match_terms.h"
+#include "alerts/silence_import.h"
 #include "alerts/silences/mistakes.h"
 #include "alerts/silences/terms.h"
 #include "alerts/silences/time_window.h"
@@ -533,6 +534,8 @@ static int run_silence(struct kap_client *c, const struct kap_command *self, cha
         return list_silences(c);
     if (n > 0 && strcmp(args[0], "remove") == 0)
         return remove_silences(c, args + 1, n - 1);
+    if (n > 0 && strcmp(args[0], "import") == 0)
+        return n == 2 ? kap_silences_import(c, args[1]) : kap_command_usage_error("Must name the Alertmanager");
     return kap_command_report_mismatch();
 }
 
