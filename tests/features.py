@@ -12,6 +12,7 @@ PROBES = {
     'tap devices': 'scripts/isolate ip tuntap add mode tap',
     'other users': 'scripts/isolate setpriv --reuid 65534 --regid 65534 --clear-groups true',  # for an ordinary user by /etc/subuid
     'oauth2-proxy': 'build/conda/bin/oauth2-proxy --version',  # scripts/install-packages gets it with micromamba
+    'actionlint': 'build/conda/bin/actionlint -version',  # likewise
     'root': '[ "$(id -u)" = 0 ]',
     'conda-forge': 'scripts/install-conda --probe',
     'LLVM 14': 'clang-format-14 --version && clang-tidy-14 --version',

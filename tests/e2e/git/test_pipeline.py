@@ -5,7 +5,7 @@ import subprocess
 import unittest
 
 import yaml
-from cluster import ROOT, wait_for
+from cluster import ROOT, requires, soak_only, wait_for
 from git_site import BUILD, GitSite
 
 EXAMPLE = ROOT / 'docs/examples/site'
@@ -42,6 +42,22 @@ class Pipeline(GitSite):
         self.assertIn('apply -plan', failed)
         self.assertIn('1 alert would no longer page', summary)
         self.assertIn('apply -prune', self.run_job('apply')[0])
+
+
+@requires('actionlint')
+@soak_only
+class Syntax(GitSite):
+    def run_actionlint(self, path):
+        done = subprocess.run([ROOT / 'build/conda/bin/actionlint', '-no-color', path], capture_output=True, text=True, timeout=120, check=False)
+        return done.returncode, done.stdout + done.stderr
+
+    def test_actionlint_accepts_the_pipeline_and_finds_a_planted_mistake(self):
+        pipeline = EXAMPLE / '.github/workflows/kapacitor.yml'
+        self.assertEqual(self.run_actionlint(pipeline), (0, ''))
+        self.write({'misspelt.yml': pipeline.read_text().replace('github.event_name', 'github.event_nam')})
+        code, report = self.run_actionlint(self.site / 'misspelt.yml')
+        self.assertEqual(code, 1)
+        self.assertIn('"event_nam" is not defined', report)
 
 
 if __name__ == '__main__':
