@@ -193,7 +193,9 @@ static bool wait_for_work(struct kap_http_thread *t, int library_fd, bool has_qu
         ms = pause_ms;
         fds[0].fd = t->interactive_sockets;
     }
-    if (ms == 0 || poll(fds, KAP_COUNT(fds), ms) < 0)
+    if (ms == 0) /* This is much cheaper than an accept() that fails, for which the kernel first makes a socket. */
+        return poll(&fds[2], 1, 0) == 0;
+    if (poll(fds, KAP_COUNT(fds), ms) < 0)
         return false;
     if (pause_ms && fds[0].revents != 0)
         interrupt_pause(t);
