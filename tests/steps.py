@@ -165,10 +165,12 @@ def split_simulations(seed: int) -> dict[str, str]:
 def list_current_peer_steps(b: Builds) -> list[Step]:
     """Tests with the newest Prometheus, Alertmanager and ntfy that Debian has."""
     servers = Step('build/current-servers', Load.COMPUTES, 'scripts/install-packages current')
-    commands = {part: f'tests/e2e/parts.py run {b.release} {b.release} {part}' for part in ('alertmanager', 'doors', 'prometheus.Queries')}
+    commands = {part: f'tests/e2e/parts.py run {b.release} {b.release} {part}' for part in ('alertmanager', 'doors', 'prometheus.Queries', 'alertmanager_trial')}
     commands['ntfy'] = f'tests/soak/ntfy.py {b.release}'
     return [servers, *(Step(f'current/{name}', Load.WAITS, f'KAP_SERVERS={servers.name} {PYTHON} {command}', (RELEASE, servers.name))
-                       for name, command in commands.items())]
+                       for name, command in commands.items()),
+            Step('current/move', Load.WAITS, f'KAP_SERVERS={servers.name} scripts/isolate {PYTHON} tests/e2e/parts.py run {b.release} {b.release} '
+                 'tutorials.Move', (RELEASE, servers.name), features=('namespaces',))]
 
 
 def list_distribution_steps() -> list[Step]:
