@@ -14,7 +14,7 @@ SITE_ROWS = {'cpu_us': 'processor µs a point', 'mib': 'resident MiB', 'disk': '
 STACKS = {'kapacitor': 'this', 'prometheus': 'Prometheus, Alertmanager', 'victoria': 'vmalert, Alertmanager',
           'rule-files': 'this, with the rule file on Prometheus', 'fast-rule-files': 'the same, with as many queries as Prometheus'}
 NOT_MEASURED = 'Not measured: the part has not run, or a result was wrong.'
-FAULTS_METHOD = '''With the rule file, this server runs once with its default `query-offset` of 10 s. In the last column it has no offset, like Prometheus, and
+FAULTS_METHOD = '''With the rule file, this server runs once with the default `query-offset` for remote write, 10 s. In the last column it has no offset, like Prometheus, and
 a third of the interval. The cluster makes each query once, so it then makes as many as the three replicas of Prometheus.
 
 A delay counts for the last fault that began before the notification, and a loss for the last one before its alert began.'''

@@ -1,9 +1,12 @@
 /* Defines the section [[prometheus]] of kapacitor.conf: its defaults, validation and keys. Each occurrence describes a
  * Prometheus-compatible server ("store") that the node queryProm and rule files query. Its struct is in
  * lang/pipeline/prometheus_store.h. */
+#include "config/section_prometheus.h"
+
 #include "base/memory/mem.h"
 #include "base/network/url.h"
 #include "base/numbers/size.h"
+#include "config/internal.h"
 #include "config/section.h"
 #include "lang/pipeline/prometheus_store.h"
 
@@ -14,7 +17,7 @@ static void set_defaults(void *config)
         .enabled = true,
         .name = KAP_STR("default"),
         .interval_ns = KAP_PROMETHEUS_INTERVAL_NS,
-        .offset_ns = 10 * KAP_S,
+        .offset_ns = KAP_DEFAULT_QUERY_OFFSET_NS,
         .timeout_ns = 30 * KAP_S,
         .settle_ns = 5 * KAP_MINUTE,
         .max_response_size = KAP_STR("16m"),
@@ -84,7 +87,8 @@ static const struct kap_prop props[] = {
     KEY(STRINGS, STORE, urls, "urls", "Replicas of the store, without /api/v1. A URL is used until it fails."),
     KEY(DURATION, STORE, interval_ns, "interval", "Time between queries, unless a rule group or every() sets it."),
     KEY(DURATION, STORE, offset_ns, "query-offset",
-        "How far in the past expressions are evaluated, unless a rule group or offset() sets it."),
+        "How far in the past expressions are evaluated, unless a rule group or offset() sets it. Without this key, "
+        "rules use 0s for a Prometheus that only scrapes."),
     KEY(DURATION, STORE, timeout_ns, "timeout", "Time limit of a request."),
     KEY(DURATION, STORE, settle_ns, "settle-time",
         "Rules end no alerts for this time after an outage of the store, whose data have a gap."),
@@ -121,3 +125,15 @@ const struct kap_section kap_prometheus_section = {
     .element_key = "name",
     .check = check_section,
 };
+
+bool kap_config_has_default_query_offset(const struct kap_config *c, struct kap_str store_name)
+{
+    const struct kap_config_state *s = kap_config_find_section(c, KAP_STR("prometheus"));
+    const ptrdiff_t key = kap_config_find_prop(s->def, KAP_STR("query-offset")) - s->def->props;
+    for (size_t i = 0; i < s->n; i++) {
+        const struct kap_prometheus_store *store = kap_config_element_at(s, i);
+        if (store->enabled && kap_str_eq(store->name, store_name))
+            return !s->given_values[i][key];
+    }
+    return false;
+}

@@ -261,6 +261,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     KAP_TRY(open_cluster_input(d, err));
     struct kap_batches_options batches = { .engine = d->engine,
                                            .influxdb = d->influxdb,
+                                           .config = d->config,
                                            .clock = kap_cluster_get_median_clock(d->cluster),
                                            .zone = &kap_tz_local,
                                            .begin_shared_call = begin_shared_call,

@@ -24,9 +24,12 @@ class MockStore(Endpoint):
 
     def __init__(self, evaluate, host='127.0.0.1'):
         self.evaluate, self.warnings = evaluate, []
+        self.flags = None  # the response to /api/v1/status/flags, which not all stores have
         super().__init__(self.query, host)
 
     def query(self, request):
+        if request.path.endswith('/status/flags'):
+            return 404 if self.flags is None else (200, json.dumps({'status': 'success', 'data': self.flags}).encode())
         form, warnings = dict(urllib.parse.parse_qsl(request.body.decode())), self.warnings
         found = self.evaluate(form['query'], float(form['time']))
         if isinstance(found, tuple):

@@ -15,5 +15,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (r.series[i]->n == 0 || (!r.is_matrix && r.series[i]->n > 1))
             abort();
     kap_prometheus_result_done(&r);
+    (void)kap_prometheus_flags_exclude_receivers(kap_strn((const char *)data, size));
     return 0;
 }

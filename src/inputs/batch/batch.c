@@ -123,6 +123,7 @@ static enum kap_status add_scheduled_query(struct kap_batches *b, const struct k
     a->graph = kap_graph_ref(node->graph);
     a->task = kap_strndup(id.p, id.n);
     a->by_tick_index = SIZE_MAX;
+    a->max_lead_ns = batch_find_max_lead(b, source);
     a->depends_on_past = kap_graph_depends_on_past(a->graph);
     a->next = *list;
     *list = a;
@@ -184,6 +185,11 @@ static enum kap_status add_task(struct kap_batches *b, struct scheduled_query *f
     const int64_t enabled_ns = past.enabled_ns ? past.enabled_ns : run_ns;
     if (spread_ns && enabled_ns <= now_ns + MAX_AHEAD_NS)
         after_ns = KAP_MAX(after_ns, enabled_ns + spread_ns / 3);
+    /* The previous run of an edited rule may have queried ticks early. Older responses would end its newest alerts. */
+    kap_lock(&b->lock);
+    for (const struct scheduled_query *a = first; a && !past.queried_ns && !past.is_restart; a = a->next)
+        after_ns = KAP_MAX(after_ns, batch_find_early_tick(a, now_ns));
+    kap_unlock(&b->lock);
     (void)kap_engine_with_task(b->opt.engine, id, store_start_time, &after_ns, NULL);
     kap_lock(&b->lock);
     const enum kap_status st = batch_start_threads(b, err);

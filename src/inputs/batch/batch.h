@@ -18,6 +18,7 @@
 #include "net/influxdb/query.h"
 
 struct kap_batches;
+struct kap_config;
 
 struct kap_batches_options {
     struct kap_engine *engine;
@@ -48,6 +49,8 @@ struct kap_batches_options {
      * input log nor a repeated query would restore that response. Must not block. May be NULL. */
     void (*store_state)(void *ctx, struct kap_str task);
     void *store_ctx;
+    /* Says which stores have the default query-offset. If it is NULL, no query begins before its tick. */
+    const struct kap_config *config;
 };
 
 struct kap_batches *kap_batches_new(const struct kap_batches_options *options);

@@ -1,7 +1,8 @@
 /* Internal header of the module that runs the queries of live batch tasks (batch.h). batch.c starts and stops tasks,
  * schedule.c decides when their queries run, query.c runs one query, outages.c protects alerting rules from the
- * failures of their store, late_rows.c finds queries that run before their rows arrive, and progress.c records which
- * queries have completed, so that the server can continue there after a restart.
+ * failures of their store, early_queries.c finds the stores for whose samples rules need not wait, late_rows.c finds
+ * queries that run before their rows arrive, and progress.c records which queries have completed, so that the server
+ * can continue there after a restart.
  *
  * Terms:
  * - A tick is a time at which a query node is scheduled to query.
@@ -31,6 +32,7 @@
 
 /* A server that is queried, with the queries that wait for it. */
 struct store {
+    struct kap_batches *owner;
     /* Kind and name, such as "InfluxDB main". */
     char *name;
     /* Limits the concurrent queries, and pauses them while the store fails. */
@@ -42,6 +44,13 @@ struct store {
     char *last_error;
     /* Client of the store, or NULL if it is an InfluxDB. */
     struct kap_prometheus *prometheus;
+    /* A query of this store may begin before its tick, so the store's flags are watched (early_queries.c). */
+    bool has_early_queries;
+    /* Monotonic times until which the store counts as one that only scrapes, and at which its flags are checked next.
+     * The second is INT64_MAX during a check. */
+    int64_t only_scrapes_until_ns, check_flags_ns;
+    /* Early queries have begun for ticks up to this time. It is 0 if there was none. */
+    int64_t early_tick_ns;
     /* End of the latest outage, or 0 if there was none. */
     int64_t recovered_ns;
     /* Number of scheduled queries that keep getting partial responses, and the reason in the latest of these. */
@@ -68,8 +77,10 @@ struct scheduled_query {
     int64_t run_ns, anchor_ns;
     /* The next tick to query. */
     int64_t tick_ns;
-    /* When that query may start: at the tick, or later for a retry. */
+    /* When that query may start: at the tick minus `lead_ns`, or later for a retry. */
     int64_t due_ns;
+    /* How long before its tick a query begins if the store only scrapes, and how long the next one does. */
+    int64_t max_lead_ns, lead_ns;
     /* The heap that contains this struct: `kap_batches.schedule`, or `ready` of its store. It is NULL while a query is
      * in progress, and if there is no further tick. */
     struct kap_heap *queue;
@@ -153,6 +164,8 @@ struct kap_batches {
     size_t unreported;
     /* Whether the watcher was started, a thread is writing progress reports, and no more queries may begin. */
     bool has_watcher, is_reporting, is_halted;
+    /* The scheduler is being freed. This cancels the checks of flags. */
+    _Atomic bool is_freed;
 };
 
 /* --- query.c --- */
@@ -193,6 +206,8 @@ enum kap_status batch_start_threads(struct kap_batches *b, struct kap_error *err
 void batch_free_schedule(struct kap_batches *b);
 /* Schedules the first tick after `after_ns`, if there is one. */
 void batch_plan_tick(struct scheduled_query *a, int64_t after_ns);
+/* Returns the time up to which the ticks of rules at this query's store may have been queried early, or 0. */
+int64_t batch_find_early_tick(const struct scheduled_query *a, int64_t now_ns);
 /* Removes the scheduled query from all heaps. */
 void batch_cancel_tick(struct scheduled_query *a);
 /* Passes a struct batch_query to the thread pool, unless that has been done already. Does not need the lock. */
@@ -210,6 +225,13 @@ void batch_assess_query(struct batch_query *q, int64_t now_ns);
 void batch_note_partial_response(struct scheduled_query *a, const char *reason);
 /* Lets the alerts of the node's rules be repeated for some more intervals. Does nothing for other nodes. */
 void batch_renew_rules(const struct scheduled_query *a);
+
+/* --- early_queries.c --- */
+
+/* Returns how long before their ticks the source's queries may begin if the store only scrapes. */
+int64_t batch_find_max_lead(const struct kap_batches *b, const struct kap_batch_source *source);
+/* Begins a check of the store's flags, if one is due. The lock must be held. */
+void batch_watch_flags(struct store *s, int64_t mono_ns);
 
 /* --- late_rows.c --- */
 

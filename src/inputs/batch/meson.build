@@ -1,5 +1,6 @@
 sources += files(
     'batch.c',
+    'early_queries.c',
     'late_rows.c',
     'outages.c',
     'progress.c',

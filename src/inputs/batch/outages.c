@@ -47,7 +47,7 @@ void batch_assess_query(struct batch_query *q, int64_t now_ns)
     if (!settings)
         return;
     const int64_t recovered_ns = a->store->limiter.is_down ? now_ns : a->store->recovered_ns;
-    const bool has_waited = a->follows_downtime || (a->has_failed && now_ns - q->tick_ns >= DOWNTIME_NS);
+    const bool has_waited = a->follows_downtime || (a->has_failed && now_ns - q->tick_ns + a->lead_ns >= DOWNTIME_NS);
     /* The minimum is taken because the clock may have been set back. */
     a->retried_ns = a->has_failed ? now_ns : KAP_MIN(KAP_MAX(a->retried_ns, recovered_ns), now_ns);
     a->resumed_ns = has_waited ? now_ns : KAP_MIN(KAP_MAX(a->resumed_ns, recovered_ns), now_ns);

@@ -14,6 +14,7 @@
 #include "base/logging/invariant.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
+#include "config/section_prometheus.h"
 #include "stream/engine/ordered_input.h"
 
 #include <limits.h>
@@ -96,8 +97,9 @@ static void schedule_tick(struct scheduled_query *a, int64_t tick_ns, int64_t du
 void batch_plan_tick(struct scheduled_query *a, int64_t after_ns)
 {
     int64_t tick_ns;
+    a->lead_ns = a->max_lead_ns;
     if (kap_batch_source_next_live_tick(a->source, a->anchor_ns, after_ns, &tick_ns))
-        schedule_tick(a, tick_ns, tick_ns);
+        schedule_tick(a, tick_ns, tick_ns - a->lead_ns);
     else
         batch_cancel_tick(a);
 }
@@ -201,7 +203,7 @@ static struct store *find_store(struct kap_batches *b, const struct scheduled_qu
         if (strcmp(s->name, name.p) == 0)
             return s;
     struct store *s = KAP_NEW(struct store);
-    *s = (struct store){ .name = kap_strdup(name.p), .next = b->stores };
+    *s = (struct store){ .owner = b, .name = kap_strdup(name.p), .next = b->stores };
     if (kap_batch_source_get_prometheus(a->source))
         s->prometheus = kap_prometheus_new(kap_batch_source_get_prometheus(a->source));
     kap_heap_init(&s->ready, compare_due, set_queue_index);
@@ -209,13 +211,19 @@ static struct store *find_store(struct kap_batches *b, const struct scheduled_qu
     return s;
 }
 
-/* Counts a query whose tick has passed as waiting for its store, and possibly as late. Ignores a query that is at fault
+int64_t batch_find_early_tick(const struct scheduled_query *a, int64_t now_ns)
+{
+    /* The minimum is taken because the clock may have been set back. */
+    return a->max_lead_ns ? KAP_MIN(find_store(a->owner, a)->early_tick_ns, now_ns + a->max_lead_ns) : 0;
+}
+
+/* Counts a query whose time has come as waiting for its store, and possibly as late. Ignores a query that is at fault
  * itself. */
 static void count_waiting(const struct scheduled_query *a, void *now_ns)
 {
     struct store *s = a->store;
-    const int64_t age_ns = *(const int64_t *)now_ns - a->tick_ns;
-    if (!s || kap_store_is_query_at_fault(&a->attempts))
+    const int64_t age_ns = *(const int64_t *)now_ns - (a->tick_ns - a->lead_ns);
+    if (!s || a->tick_ns - a->lead_ns > a->owner->highest_ns || kap_store_is_query_at_fault(&a->attempts))
         return;
     s->waiting++;
     if (age_ns < LATE_MIN_NS || age_ns / 2 < kap_batch_source_get_interval(a->source, a->tick_ns))
@@ -234,7 +242,7 @@ static void report_store(const struct store *s, int64_t now_ns)
     else if (s->late)
         kap_problem_raise(KAP_PROBLEM_STORE_FAILS, kap_str(s->name),
                           "%s answers queries too slowly (%zu waiting): task %s is %lld s behind", s->name, s->waiting,
-                          s->oldest->task, (long long)((now_ns - s->oldest->tick_ns) / KAP_S));
+                          s->oldest->task, (long long)((now_ns - s->oldest->tick_ns + s->oldest->lead_ns) / KAP_S));
     else if (s->npartial)
         kap_problem_raise(KAP_PROBLEM_STORE_FAILS, kap_str(s->name),
                           "%s sends partial responses, which end no alerts (%zu rules): %s", s->name, s->npartial,
@@ -248,7 +256,7 @@ static void check_stores(struct kap_batches *b, int64_t now_ns)
 {
     for (struct store *s = b->stores; s; s = s->next)
         s->waiting = s->late = 0;
-    batch_visit_ticks(b, b->highest_ns, count_waiting, &now_ns);
+    batch_visit_ticks(b, b->highest_ns + KAP_DEFAULT_QUERY_OFFSET_NS, count_waiting, &now_ns);
     for (struct store *s = b->stores; s; s = s->next) {
         if (s->waiting == 0)
             kap_store_forget_failures(&s->limiter);
@@ -307,6 +315,7 @@ static void note_outcome(const struct batch_query *q)
     kap_store_end_query(&s->limiter, &q->scheduled->attempts, q->outcome);
     if (q->outcome != KAP_STORE_FAILED || kap_store_is_query_at_fault(&q->scheduled->attempts))
         return;
+    s->only_scrapes_until_ns = 0; /* It may return with other flags. */
     kap_free(s->last_error);
     s->last_error = kap_strdup(q->err.msg);
     if (was_failing || !s->limiter.failing)
@@ -371,12 +380,21 @@ static void run_query(void *query)
 
 /* --- The watcher thread --- */
 
-/* Moves the queries that are due from the schedule to the `ready` heaps of their stores. */
+/* Moves the queries that are due from the schedule to the `ready` heaps of their stores. An early one waits for its
+ * tick, unless its store is known to only scrape. A retry does not, as the failures of the store would be forgotten. */
 static void move_due_queries(struct kap_batches *b, int64_t now_ns, int64_t mono_ns)
 {
     struct scheduled_query *a;
     while ((a = kap_heap_peek(&b->schedule)) && a->due_ns <= now_ns) {
         a->store = find_store(b, a);
+        a->store->has_early_queries |= a->lead_ns > 0;
+        if (a->lead_ns && a->attempts.failures == 0 && mono_ns >= a->store->only_scrapes_until_ns) {
+            a->lead_ns = 0;
+            schedule_tick(a, a->tick_ns, a->tick_ns);
+            continue;
+        }
+        if (a->lead_ns)
+            a->store->early_tick_ns = now_ns + a->lead_ns;
         move_to_queue(a, &a->store->ready);
     }
     if (a)
@@ -396,8 +414,10 @@ static void *watch_schedule(void *batches)
             b->next_check_ns = mono_ns + CHECK_INTERVAL_NS;
             check_stores(b, now_ns);
         }
-        for (struct store *s = b->stores; s; s = s->next)
+        for (struct store *s = b->stores; s; s = s->next) {
             begin_queries(b, s, mono_ns);
+            batch_watch_flags(s, mono_ns);
+        }
         (void)kap_cond_wait_for(&b->changed, &b->lock, KAP_MAX(b->next_wake_ns - mono_ns, 0));
     }
     kap_unlock(&b->lock);
@@ -427,6 +447,7 @@ void batch_free_schedule(struct kap_batches *b)
     KAP_INVARIANT(b->is_halted);
     if (b->has_watcher)
         kap_thread_join(b->watcher);
+    atomic_store(&b->is_freed, true);
     kap_pool_free(b->pool);
     while (b->stores) {
         struct store *s = b->stores;

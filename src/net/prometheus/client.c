@@ -62,8 +62,11 @@ void kap_prometheus_free(struct kap_prometheus *p)
 /* --- One request --- */
 
 struct request {
-    /* The query. It is NULL for the list of metrics, and for an expression in `form` that is only parsed. */
+    /* The query, or NULL for other requests. */
     const struct kap_prometheus_query *query;
+    /* For other requests: the path below /api/v1, and a flag that aborts the request, which may be NULL. */
+    const char *path;
+    const _Atomic bool *cancel;
     /* The URL-encoded body of the request. */
     struct kap_str form;
     /* Receives the body of the response. */
@@ -96,7 +99,7 @@ static void write_form(const struct kap_prometheus_query *q, struct kap_buf *for
 static const char *get_api_path(const struct request *r)
 {
     if (!r->query)
-        return r->form.n ? "format_query" : "label/__name__/values";
+        return r->path;
     return r->query->step_ns ? "query_range" : "query";
 }
 
@@ -152,7 +155,7 @@ static void set_options(CURL *h, const struct kap_prometheus *p, const struct re
 static enum kap_status query_url(struct kap_prometheus *p, struct kap_str url, struct request *r,
                                  struct kap_prometheus_result *ret, struct kap_error *err)
 {
-    struct kap_http_call call = { p->store->timeout_ns, r->query ? r->query->cancel : NULL, r->body,
+    struct kap_http_call call = { p->store->timeout_ns, r->query ? r->query->cancel : r->cancel, r->body,
                                   (size_t)KAP_MIN(p->max_bytes, SIZE_MAX) };
     CURL *h = kap_http_take_handle(&p->pool);
     if (!h)
@@ -278,10 +281,23 @@ enum kap_status kap_prometheus_parse_expression(struct kap_prometheus *p, struct
     KAP_AUTO_BUF struct kap_buf form = { 0 }, body = { 0 };
     kap_buf_adds(&form, "query=");
     kap_url_escape(&form, expression);
-    return ask_any_url(p, &(struct request){ .form = kap_buf_str(&form), .body = &body }, err);
+    return ask_any_url(p, &(struct request){ .path = "format_query", .form = kap_buf_str(&form), .body = &body }, err);
 }
 
 enum kap_status kap_prometheus_list_metrics(struct kap_prometheus *p, struct kap_buf *body, struct kap_error *err)
 {
-    return ask_any_url(p, &(struct request){ .body = body }, err);
+    return ask_any_url(p, &(struct request){ .path = "label/__name__/values", .body = body }, err);
+}
+
+bool kap_prometheus_only_scrapes(struct kap_prometheus *p, const _Atomic bool *cancel)
+{
+    for (size_t i = 0; i < p->store->urls.n; i++) {
+        KAP_AUTO_BUF struct kap_buf body = { 0 };
+        struct request r = { .path = "status/flags", .cancel = cancel, .body = &body };
+        struct kap_error ignored;
+        if (query_url(p, kap_str_trim(p->store->urls.v[i]), &r, NULL, &ignored) != KAP_OK ||
+            !kap_prometheus_flags_exclude_receivers(kap_buf_str(&body)))
+            return false;
+    }
+    return true;
 }

@@ -38,5 +38,8 @@ enum kap_status kap_prometheus_parse_expression(struct kap_prometheus *p, struct
 /* Replaces the content of `body` with the store's list of the names of all metrics, which is not parsed. The errors are
  * those of a query. */
 enum kap_status kap_prometheus_list_metrics(struct kap_prometheus *p, struct kap_buf *body, struct kap_error *err);
+/* Returns whether each URL of the store proves by its flags that it is a Prometheus which gets samples only by
+ * scraping. The requests are aborted when `*cancel` becomes true. */
+bool kap_prometheus_only_scrapes(struct kap_prometheus *p, const _Atomic bool *cancel);
 
 #endif

@@ -168,3 +168,16 @@ enum kap_status kap_prometheus_read_error(long status, struct kap_str body, stru
     (void)kap_fail(err, KAP_EINVAL, "HTTP status %ld%s%.*s", status, why.n ? ": " : "", KAP_STR_ARG(why));
     return KAP_EINVAL;
 }
+
+/* Thanos and Mimir have this call too, but not the flag for remote write. Prometheus has it since 2.33. Its receivers
+ * are also enabled by the features remote-write-receiver and otlp-write-receiver. */
+bool kap_prometheus_flags_exclude_receivers(struct kap_str body)
+{
+    json_auto_t *response = kap_json_load_leniently(body, 0, NULL);
+    json_t *flags = json_object_get(response, "data"), *value;
+    const char *name;
+    json_object_foreach(flags, name, value) if (strstr(name, "enable") && strstr(name, "receiver") &&
+                                                !kap_str_is(kap_json_get_str(flags, name), "false")) return false;
+    return json_object_get(flags, "web.enable-remote-write-receiver") &&
+           !strstr(kap_json_get_cstr(flags, "enable-feature"), "receiver");
+}

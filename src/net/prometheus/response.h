@@ -28,5 +28,7 @@ enum kap_status kap_prometheus_read_result(struct kap_str body, struct kap_prome
 void kap_prometheus_result_done(struct kap_prometheus_result *r);
 /* Sets `err` to the status and the reason of an error response. Always returns KAP_EINVAL. */
 enum kap_status kap_prometheus_read_error(long status, struct kap_str body, struct kap_error *err);
+/* Returns whether a response of /api/v1/status/flags is that of a Prometheus with no receiver of samples enabled. */
+bool kap_prometheus_flags_exclude_receivers(struct kap_str body);
 
 #endif
