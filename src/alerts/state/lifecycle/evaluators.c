@@ -113,10 +113,9 @@ void kap_topics_visit_open_alerts(struct kap_topics *ts, struct kap_str task, st
                                   void (*fn)(void *ctx, const struct kap_event *ev, bool is_own), void *ctx)
 {
     KAP_AUTO_FREE struct open_alert *v = NULL;
-    const struct kap_active_alert *o;
     size_t n = 0, cap = 0;
     kap_lock(&ts->lock);
-    for (size_t i = 0; (o = kap_table_next(&ts->table.by_alert, &i));) {
+    for (const struct kap_active_alert *o = kap_row_find_first_of_name(ts, name); o; o = o->next_of_name) {
         if (o->level == KAP_LEVEL_OK || o->is_published || !has_alertname(kap_state_id(o->state), name))
             continue;
         KAP_GROW(v, cap, n + 1);

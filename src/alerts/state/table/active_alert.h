@@ -183,6 +183,8 @@ struct kap_active_alert {
     uint64_t alert_hash;
     /* Links in the table's list of ended alerts, which is ordered from oldest to newest. */
     struct kap_active_alert *next_ended, *prev_ended;
+    /* Links in the list of the active alerts with the same name, which begins in kap_alert_table.by_name. */
+    struct kap_active_alert *next_of_name, *prev_of_name;
     /* Wall-clock time at which the leader reconciles the row next, if it has a timer. */
     int64_t wake_ns;
     /* Position in the heap of timers plus 1, or 0 if the row has no timer. */

@@ -46,6 +46,7 @@ void kap_alert_table_free(struct kap_topics *ts)
     kap_table_done(&table->by_source);
     kap_table_done(&table->pinned);
     kap_table_done(&table->by_storm);
+    kap_table_done(&table->by_name);
     kap_heap_done(&table->timers);
     kap_groups_forget_all(ts);
     kap_map_free(table->groups);
@@ -130,6 +131,52 @@ const struct kap_sym *kap_row_get_other_topic(const struct kap_active_alert *o)
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     kap_buf_addf(&name, "main:%.*s:%.*s", KAP_STR_ARG(rule.task), KAP_STR_ARG(rule.node));
     return kap_sym_find(kap_buf_str(&name)); /* If the topic exists, its name is interned. */
+}
+
+/* --- The index by name --- */
+
+/* Returns the part of an event ID before its labels. */
+static struct kap_str get_name(struct kap_str id)
+{
+    const char *brace = id.n ? memchr(id.p, '{', id.n) : NULL;
+    return brace ? kap_strn(id.p, (size_t)(brace - id.p)) : id;
+}
+
+struct kap_active_alert *kap_row_find_first_of_name(const struct kap_topics *ts, struct kap_str id)
+{
+    const struct kap_str name = get_name(id);
+    const uint64_t hash = kap_str_hash(name);
+    struct kap_active_alert *o;
+    for (size_t at = 0; (o = kap_table_match(&ts->table.by_name, hash, &at));)
+        if (kap_str_eq(get_name(kap_state_id(o->state)), name))
+            return o;
+    return NULL;
+}
+
+static void index_by_name(struct kap_topics *ts, struct kap_active_alert *o)
+{
+    const struct kap_str id = kap_state_id(o->state);
+    struct kap_active_alert *first = kap_row_find_first_of_name(ts, id);
+    o->prev_of_name = first;
+    o->next_of_name = first ? first->next_of_name : NULL;
+    if (o->next_of_name)
+        o->next_of_name->prev_of_name = o;
+    if (first)
+        first->next_of_name = o;
+    else
+        kap_table_add(&ts->table.by_name, kap_str_hash(get_name(id)), o);
+}
+
+static void unindex_by_name(struct kap_topics *ts, struct kap_active_alert *o, struct kap_str id)
+{
+    if (o->next_of_name)
+        o->next_of_name->prev_of_name = o->prev_of_name;
+    if (o->prev_of_name)
+        o->prev_of_name->next_of_name = o->next_of_name;
+    else if (o->next_of_name)
+        kap_table_replace(&ts->table.by_name, kap_str_hash(get_name(id)), o, o->next_of_name);
+    else
+        kap_table_remove(&ts->table.by_name, kap_str_hash(get_name(id)), o);
 }
 
 /* --- The list of ended alerts --- */
@@ -229,6 +276,7 @@ void kap_row_attach(struct kap_topics *ts, struct kap_topic *t, struct kap_state
     st->active_alert = o;
     o->alert_hash = hash_task_and_id(kap_rule_read(o->rule).task, kap_state_id(st));
     kap_table_add(&ts->table.by_alert, o->alert_hash, o);
+    index_by_name(ts, o);
     ts->table.nopen += o->level != KAP_LEVEL_OK;
     for (size_t i = 0; i < o->nsources; i++)
         kap_alert_source_index(ts, o, &o->sources[i]);
@@ -246,6 +294,7 @@ struct kap_active_alert *kap_row_detach(struct kap_topics *ts, struct kap_state 
     if (o->has_pinned)
         kap_table_remove(&ts->table.pinned, kap_str_hash(kap_state_id(st)), o);
     kap_table_remove(&ts->table.by_alert, o->alert_hash, o);
+    unindex_by_name(ts, o, kap_state_id(st));
     kap_storm_index(ts, o, 0);
     kap_row_cancel_timer(ts, o);
     remove_from_ended(&ts->table, o);

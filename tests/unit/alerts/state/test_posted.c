@@ -6,6 +6,7 @@
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/lifecycle/absence.h"
+#include "alerts/state/lifecycle/evaluators.h"
 #include "alerts/state/lifecycle/statements.h"
 #include "base/encoding/json_member.h"
 
@@ -93,6 +94,38 @@ WORLD_TEST(an_open_ended_alert_outlasts_a_failover_and_a_restart_until_it_is_clo
     check_state(w, "opsgenie:x", "Resolved");
     create_alert(w, "t", KAP_LEVEL_CRITICAL);
     SENT(w, "log:CRITICAL");
+}
+
+static void add_topic_bit(void *bits, const struct kap_event *ev, bool is_own)
+{
+    *(int *)bits += 1 << (ev->topic.p[0] - 'a');
+}
+
+/* Returns a bit for each of the topics "a" to "d" in which the follower has an open alert of this name. */
+static int find_topics_of_name(const struct world *w, const char *name)
+{
+    int bits = 0;
+    kap_topics_visit_open_alerts(follower(w), KAP_STR("task"), kap_str(name), add_topic_bit, &bits);
+    return bits;
+}
+
+WORLD_TEST(a_starting_rule_finds_the_open_alerts_of_its_name_while_others_come_and_go)
+{
+    const char *const topics[] = { "a", "b", "c", "d" };
+    int open = 0;
+    for (int step = 0; step < 15; step++) {
+        const int i = step * (step / 4 + 1) % 4;
+        const int64_t lasts_ns = open >> i & 1 ? 0 : 1000 * KAP_HOUR;
+        post_event(w, make_expiring(w, topics[i], lasts_ns), w->now_ns + lasts_ns);
+        open ^= 1 << i;
+        jump(w, 2 * KAP_HOUR); /* The table frees the ended alert. */
+        advance(w, KAP_S);
+        assert_int_equal(find_topics_of_name(w, "DiskFull"), open);
+        assert_int_equal(find_topics_of_name(w, "Disk"), 0);
+    }
+    restart(w, 1);
+    assert_int_not_equal(open, 0);
+    assert_int_equal(find_topics_of_name(w, "DiskFull"), open);
 }
 
 WORLD_TEST(a_repetition_notifies_only_if_its_level_is_higher)
