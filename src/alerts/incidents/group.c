@@ -5,11 +5,18 @@
  * A pass visits the episodes in the order in which they began, with a sliding window of five minutes. Each episode
  * joins the recent incidents that share a suitable trait, which merges them as in a union-find structure. Traits list
  * these incidents, so an episode costs only a few steps for each of its locations, however many other episodes there
- * are. */
+ * are.
+ *
+ * A pass does not visit the whole past. An episode can join only the incidents of the five minutes before it, and that
+ * of its alert's previous episode. So only these incidents are *outdated* by a new or changed episode, and are formed
+ * again from their episodes. The other incidents have not influenced them, except by the hosts that were counted in the
+ * window. Each episode therefore keeps the affected location that was found by these counts. */
 #include "alerts/incidents/incidents_impl.h"
 
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
+
+#include <assert.h>
 
 /* --- Traits --- */
 
@@ -213,44 +220,48 @@ static bool is_half(uint32_t part, uint32_t hosts)
     return 2 * (uint64_t)part >= hosts;
 }
 
-/* Finds the affected location of an episode, as an index like those of sort_locations(). Returns false if there is
- * none.
+/* Returns the affected location of an episode, as an index like those of sort_locations(), or NO_LOCATION.
  *
  * A location is affected if at least half of its hosts, and at least three, have a recent episode of this task. A
  * larger location is chosen instead if at least half of its other hosts have one too. If fewer than a quarter of the
  * hosts at a smaller location are alerting, the episode is not attributed to a larger one: an outage of a site does not
  * explain a host in a rack that is otherwise fine. */
-static bool find_affected_location(const struct kap_incidents *x, const struct episode *p, size_t *ret)
+static uint8_t find_affected_location(const struct kap_incidents *x, const struct episode *p)
 {
+    uint8_t affected = NO_LOCATION;
     size_t order[KAP_LOCATIONS_MAX + 1];
     uint32_t best = 0, best_recent = 0;
     if (p->info.hosts == 0)
-        return false;
+        return NO_LOCATION;
     const size_t n = sort_locations(&p->info, order);
     for (size_t i = 0; i < n; i++) {
         const bool is_all = order[i] == p->info.nlocations;
         const uint32_t hosts = is_all ? p->info.hosts : p->info.locations[order[i]].hosts,
                        recent = refresh_trait(x, is_all ? p->task : p->locations[order[i]].task)->recent_hosts;
         if (best == 0 && 4 * (uint64_t)recent < hosts)
-            return false;
+            return NO_LOCATION;
         if (best ? hosts <= best || recent <= best_recent || !is_half(recent - best_recent, hosts - best)
                  : recent < INCIDENT_MIN_HOSTS || !is_half(recent, hosts))
             continue;
         best = hosts;
         best_recent = recent;
-        *ret = order[i];
+        affected = (uint8_t)order[i];
     }
-    return best > 0;
+    return affected;
+}
+
+static bool may_continue(const struct episode *p)
+{
+    return p->earlier && p->info.begun_ns - p->earlier->info.begun_ns <= INCIDENT_RETURN_NS;
 }
 
 /* Returns the incident that the episode continues, because its alert has returned within an hour. Returns NULL if there
  * is none, or if that incident is about a location. */
 static struct incident *find_continued_incident(const struct episode *p)
 {
-    const struct episode *before = p->earlier;
-    if (!before || p->info.begun_ns - before->info.begun_ns > INCIDENT_RETURN_NS)
+    if (!may_continue(p))
         return NULL;
-    struct incident *i = find_root(before->incident);
+    struct incident *i = find_root(p->earlier->incident);
     return i->location ? NULL : i;
 }
 
@@ -269,8 +280,8 @@ static void assign_episode(struct kap_incidents *x, size_t order)
 {
     struct episode *p = x->episodes[order];
     struct merge m = { .at_ns = p->info.begun_ns };
-    size_t location_index = 0;
-    const bool has_location = find_affected_location(x, p, &location_index);
+    const size_t location_index = p->affected;
+    const bool has_location = p->affected != NO_LOCATION;
     struct incident *continued = find_continued_incident(p);
     merge_by_trait(x, &m, p->host, NULL);
     const struct trait *location = NULL;
@@ -301,10 +312,80 @@ static void assign_episode(struct kap_incidents *x, size_t order)
 
 /* --- The grouping pass --- */
 
-void incidents_forget_from(struct kap_incidents *x, size_t order)
+void incidents_forget_all(struct kap_incidents *x)
 {
-    while (x->nincidents && x->incidents[x->nincidents - 1]->order >= order)
+    while (x->nincidents)
         kap_small_free(x->incidents[--x->nincidents]);
+    x->ngrouped = 0;
+}
+
+/* The episodes that a pass groups: all from `window_from` on, and some earlier ones. */
+struct pass {
+    /* The order of the first episode within the window of the first changed one, and the lowest order of all. */
+    size_t window_from, from;
+    /* Says for the orders from `from` up to `window_from` whether the episode is included. */
+    bool *includes;
+};
+
+/* Returns the lowest order from `order` on that the pass includes. */
+static size_t find_included(const struct pass *pass, size_t order)
+{
+    while (order < pass->window_from && !pass->includes[order - pass->from])
+        order++;
+    return order;
+}
+
+static void mark_outdated(struct pass *pass, struct incident *i)
+{
+    if (!i)
+        return;
+    i->is_outdated = true;
+    pass->from = KAP_MIN(pass->from, i->order);
+}
+
+/* Marks the incidents that the episodes from `ngrouped` on may change, and returns the range of their episodes. */
+static struct pass find_outdated(const struct kap_incidents *x)
+{
+    const int64_t changed_ns = x->episodes[x->ngrouped]->info.begun_ns;
+    size_t from = x->ngrouped;
+    while (from > 0 && changed_ns - x->episodes[from - 1]->info.begun_ns <= INCIDENT_WINDOW_NS)
+        from--;
+    struct pass pass = { from, from };
+    for (size_t i = from; i < x->n; i++) {
+        const struct episode *p = x->episodes[i];
+        mark_outdated(&pass, p->incident);
+        if (i >= x->ngrouped && may_continue(p))
+            mark_outdated(&pass, p->earlier->incident);
+    }
+    return pass;
+}
+
+/* Frees the outdated incidents, and includes their episodes in the pass. The caller frees `includes`. */
+static struct pass dissolve_outdated(struct kap_incidents *x)
+{
+    if (x->ngrouped == 0) {
+        incidents_forget_all(x);
+        return (struct pass){ 0 };
+    }
+    struct pass pass = find_outdated(x);
+    pass.includes = KAP_ARRAY(bool, pass.window_from - pass.from + 1);
+    size_t n = x->nincidents;
+    while (n > 0 && x->incidents[n - 1]->order >= pass.from)
+        n--;
+    for (size_t i = n; i < x->nincidents; i++) {
+        struct incident *incident = x->incidents[i];
+        if (!incident->is_outdated) {
+            assert(incident->last->order < pass.window_from);
+            x->incidents[n++] = incident;
+            continue;
+        }
+        for (const struct episode *p = (const void *)incident->info.first; p && p->order < pass.window_from;
+             p = (const void *)p->info.next)
+            pass.includes[p->order - pass.from] = true;
+        kap_small_free(incident);
+    }
+    x->nincidents = n;
+    return pass;
 }
 
 /* Writes the number in hexadecimal digits. A pass does that for each incident, and snprintf() is slow. */
@@ -334,11 +415,11 @@ static void prefetch_episodes(const struct kap_incidents *x, size_t order)
         __builtin_prefetch(p->host->uses);
 }
 
-/* Completes a pass: links the episodes from index `from` on into the lists of their incidents, frees the incidents that
+/* Completes a pass: links its episodes into the lists of their incidents, frees the incidents that
  * were merged into others, and gives the remaining ones their IDs. */
-static void link_episodes(struct kap_incidents *x, size_t from, size_t first_incident)
+static void link_episodes(struct kap_incidents *x, const struct pass *pass, size_t first_incident)
 {
-    for (size_t i = from; i < x->n; i++) {
+    for (size_t i = pass->from; i < x->n; i = find_included(pass, i + 1)) {
         struct episode *p = x->episodes[i];
         struct incident *incident = p->incident = find_root(p->incident);
         if (incident->last)
@@ -362,27 +443,44 @@ static void link_episodes(struct kap_incidents *x, size_t from, size_t first_inc
     x->nincidents = n;
 }
 
-/* The pass begins after the latest gap of over an hour between two episodes, because no episode after such a gap
- * belongs to an earlier incident. */
+/* Moves the new incidents, which are those from index `first_new` on, to their places among the others. */
+static void sort_incidents(struct kap_incidents *x, size_t first_new)
+{
+    size_t left = x->nincidents - first_new, nold = first_new;
+    if (nold == 0 || x->incidents[nold - 1]->order < x->incidents[first_new]->order)
+        return;
+    KAP_AUTO_FREE struct incident **added = KAP_ARRAY(struct incident *, left);
+    memcpy((void *)added, (const void *)(x->incidents + first_new), left * sizeof *added);
+    for (size_t to = x->nincidents; left > 0;) {
+        const bool takes_old = nold > 0 && x->incidents[nold - 1]->order > added[left - 1]->order;
+        x->incidents[--to] = takes_old ? x->incidents[--nold] : added[--left];
+    }
+}
+
 void incidents_group(struct kap_incidents *x)
 {
-    size_t from = x->ngrouped;
-    if (from == x->n)
+    if (x->ngrouped == x->n)
         return;
-    while (from > 0 && x->episodes[from]->info.begun_ns - x->episodes[from - 1]->info.begun_ns <= INCIDENT_RETURN_NS)
-        from--;
-    incidents_forget_from(x, from);
+    const struct pass pass = dissolve_outdated(x);
     const size_t first_incident = x->nincidents;
     x->pass++;
-    for (size_t i = from, oldest = from; i < x->n; i++) {
-        while (x->episodes[i]->info.begun_ns - x->episodes[oldest]->info.begun_ns > INCIDENT_WINDOW_NS)
+    for (size_t i = pass.from; i < pass.window_from; i = find_included(&pass, i + 1))
+        assign_episode(x, i);
+    for (size_t i = pass.window_from, oldest = i; i < x->n; i++) {
+        struct episode *p = x->episodes[i];
+        while (p->info.begun_ns - x->episodes[oldest]->info.begun_ns > INCIDENT_WINDOW_NS)
             leave_window(x, x->episodes[oldest++]);
         prefetch_episodes(x, i);
-        set_traits(x, x->episodes[i]);
-        enter_window(x, x->episodes[i]);
+        set_traits(x, p);
+        enter_window(x, p);
+        p->order = i;
+        if (i >= x->ngrouped)
+            p->affected = find_affected_location(x, p);
         assign_episode(x, i);
     }
-    link_episodes(x, from, first_incident);
+    link_episodes(x, &pass, first_incident);
+    sort_incidents(x, first_incident);
+    kap_free(pass.includes);
     x->ngrouped = x->n;
     x->is_counted = false;
 }

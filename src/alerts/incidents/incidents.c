@@ -218,9 +218,8 @@ static void trim_episodes(struct kap_incidents *x)
     size_t kept = 0, i = 0;
     if (x->nended <= ENDED_MAX)
         return;
-    incidents_forget_from(x, 0);
+    incidents_forget_all(x);
     sort_episodes(x);
-    x->ngrouped = 0;
     x->is_counted = false;
     for (; i < x->n && x->nended > ENDED_MAX - ENDED_MAX / 8; i++) {
         struct episode *p = x->episodes[i];
@@ -319,11 +318,11 @@ static struct episode *find_continued(struct kap_incidents *x, const struct aler
     kap_table_prefetch(&x->by_row, hash_row(a->topic, a->id, begun_ns));
     struct episode *p = find_episode(x, a, begun_ns);
     if (!p && (p = find_in_topic(x, a->topic, a->id, begun_ns)) && is_opening && !p->has_opening) {
-        incidents_forget_from(x, 0);
+        incidents_forget_all(x);
         incidents_drop_traits(x, p);
         unlink_episode(x, p);
         link_episode(x, p, a);
-        x->nsorted = x->ngrouped = 0;
+        x->nsorted = 0;
     }
     return p;
 }
@@ -720,7 +719,7 @@ void kap_incidents_free(struct kap_incidents *x)
 {
     if (!x)
         return;
-    incidents_forget_from(x, 0);
+    incidents_forget_all(x);
     for (size_t i = 0; i < x->n; i++)
         free_episode(x, x->episodes[i]);
     kap_free(x->episodes);

@@ -18,6 +18,7 @@
 /* An alert of a single host that opens again within this time continues its incident. */
 #define INCIDENT_RETURN_NS KAP_HOUR
 enum { INCIDENT_MIN_HOSTS = 3 }; /* A location counts as affected only with at least this many alerting hosts. */
+enum { NO_LOCATION = UINT8_MAX };
 
 struct incident;
 
@@ -63,6 +64,12 @@ struct episode {
     bool has_opening;
     /* Counts the episodes of this alert within the incident, from 1. */
     uint32_t nth;
+    /* These two and `incident` are the results of the grouping, and still hold if `order` is below
+     * kap_incidents.ngrouped. `affected` is an index into `locations`, their number for all hosts of the task, or
+     * NO_LOCATION. */
+    uint8_t affected;
+    size_t order;
+    /* It is NULL until the episode is grouped. */
     struct incident *incident;
     /* The allocations that hold the acknowledgement's strings, the locations and the title in `info`. */
     char *ack_memory, *location_memory, *title_memory;
@@ -84,6 +91,8 @@ struct incident {
     size_t order;
     /* The incident that this one was merged into during grouping, or NULL. */
     struct incident *merged_into;
+    /* The present pass groups its episodes again. */
+    bool is_outdated;
     /* When its latest episode began. */
     int64_t last_ns;
     /* When an alert last reopened the incident after a pause. Episodes from before then attract no further ones. */
@@ -128,8 +137,8 @@ struct kap_incidents {
 void incidents_drop_traits(struct kap_incidents *x, struct episode *p);
 /* Assigns the episodes from `ngrouped` on to incidents. The episodes must be sorted. */
 void incidents_group(struct kap_incidents *x);
-/* Frees the incidents whose first episode has this order or a later one. */
-void incidents_forget_from(struct kap_incidents *x, size_t order);
+/* Frees all incidents, so that the next grouping includes all episodes. */
+void incidents_forget_all(struct kap_incidents *x);
 
 /* Returns the name of the rule that raised an episode: its task, or its topic if it has no task. */
 static inline const struct kap_sym *get_episode_rule(const struct kap_incident_alert *p)

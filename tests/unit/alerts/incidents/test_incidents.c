@@ -1,5 +1,6 @@
 /* Which alerts are one incident, and its name. A simple model that compares each alert with all others must agree. */
 #include "test.h"
+#include "seeded.h"
 
 #include "base/time/duration.h"
 #include "base/memory/mem.h"
@@ -616,6 +617,83 @@ TEST(the_result_is_that_of_the_model_in_any_order)
         kap_incidents_free(mixed);
         kap_incidents_free(in_order);
     }
+}
+
+/* Appends the ID, the name and the episodes of each incident, in the order of the list. */
+static void describe_all(struct kap_incidents *x, struct kap_buf *out)
+{
+    size_t n;
+    kap_incidents_lock(x);
+    const struct kap_incident *const *all = kap_incidents_all(x, &n);
+    for (size_t i = 0; i < n; i++) {
+        kap_buf_addf(out, "\n%s %d %zu ", all[i]->id, all[i]->has_location, all[i]->times);
+        kap_incident_name(x, all[i], out);
+        for (const struct kap_incident_alert *p = all[i]->first; p; p = p->next)
+            kap_buf_addf(out, " %lld", (long long)(p->begun_ns / KAP_S - NOON_S));
+    }
+    kap_incidents_unlock(x);
+}
+
+/* Alerts arrive a little out of order, now and then much too late, and get their locations after a first grouping. */
+static void check_grouping_in_steps(struct kap_random *r)
+{
+    struct kap_incidents *stepwise = kap_incidents_new(), *at_once = kap_incidents_new();
+    KAP_AUTO_BUF struct kap_buf got = { 0 }, wanted = { 0 };
+    const int count = make_alerts(r);
+    for (int i = 1; i < count; i++) {
+        const int back = (int)kap_random_below(r, kap_random_below(r, 50) ? 3 : ALERTS), other = KAP_MAX(i - back, 0);
+        const struct model_alert swapped = alerts[i];
+        alerts[i] = alerts[other];
+        alerts[other] = swapped;
+    }
+    for (int i = 0; i < count; i++) {
+        char host[8];
+        name_host(alerts[i].host, host);
+        add_alert(at_once, i);
+        assert_true(note(stepwise, rules[alerts[i].rule], host, alerts[i].s, 0));
+        for (int step = 0; step < 2; step++) {
+            if (step == 1)
+                place(stepwise, alerts[i].rule, alerts[i].host, alerts[i].s);
+            if (kap_random_below(r, 4) == 0)
+                continue;
+            kap_incidents_lock_uncounted(stepwise);
+            kap_incidents_unlock(stepwise);
+        }
+    }
+    describe_all(stepwise, &got);
+    describe_all(at_once, &wanted);
+    assert_string_equal(got.p, wanted.p);
+    kap_incidents_free(at_once);
+    kap_incidents_free(stepwise);
+}
+
+TEST(grouping_after_each_alert_gives_the_result_of_grouping_once)
+{
+    for_seeds(100, check_grouping_in_steps);
+}
+
+/* A pass forms the incidents that it visits anew, which resets their counts. */
+TEST(a_new_alert_leaves_the_incidents_of_a_busy_past_alone)
+{
+    enum { PAST = 1000, EVERY_S = 150 };
+    struct kap_incidents *x = kap_incidents_new();
+    char host[16];
+    size_t n, nvisited = 0;
+    for (int64_t i = 0; i < PAST; i++) {
+        snprintf(host, sizeof host, "h%d", i % 20 ? (int)i : 0); /* The first host returns every 50 minutes. */
+        note(x, "cpu", host, i * EVERY_S, i * EVERY_S + 30);
+    }
+    kap_incidents_lock(x);
+    kap_incidents_unlock(x);
+    note(x, "cpu", "h0", (int64_t)PAST * EVERY_S, 0);
+    kap_incidents_lock_uncounted(x);
+    const struct kap_incident *const *all = kap_incidents_all(x, &n);
+    for (size_t i = 0; i < n; i++)
+        nvisited += all[i]->nepisodes == 0;
+    kap_incidents_unlock(x);
+    assert_int_equal(n, PAST - PAST / 20 + 1);
+    assert_int_equal(nvisited, 3);
+    kap_incidents_free(x);
 }
 
 /* Not how long it takes: that the work grows faster than the number of alerts would show as a test that never ends. */
