@@ -51,6 +51,13 @@ static double rank_point(const struct kap_other_fields *o, const struct kap_poin
     return keep->rank == KAP_RANK_LATEST ? (double)p->time_ns : keep->rank == KAP_RANK_LARGEST ? value : -value;
 }
 
+/* Returns whether the selector prefers an earlier point of the run to a point of this rank. */
+static bool is_outranked_in_run(const struct kap_other_fields *o, double rank, const struct kap_columns *keep)
+{
+    /* Larger integers may differ although their ranks are equal. */
+    return keep->rank != KAP_RANK_LATEST && islessequal(rank, o->run_rank) && fabs(rank) < 0x1p53;
+}
+
 /* Removes rows from the end of the queue as long as their rank is lower than `rank`. */
 static void drop_lower_rows(struct kap_other_fields *o, double rank)
 {
@@ -231,9 +238,13 @@ static struct kap_other_fields *append_row(struct kap_other_fields *o, struct ka
 }
 
 struct kap_other_fields *kap_other_fields_push(struct kap_other_fields *o, size_t index, const struct kap_point *p,
-                                               const struct kap_columns *keep)
+                                               const struct kap_columns *keep, bool continues_run)
 {
     const double rank = rank_point(o, p, keep);
+    if (o && continues_run && is_outranked_in_run(o, rank, keep)) {
+        o->latest_ns = p->time_ns;
+        return o;
+    }
     size_t max_body_bytes = KAP_U64_BYTES;
     for (uint32_t i = 0; i < p->nfields; i++)
         max_body_bytes += KAP_U64_BYTES + kap_value_max_bytes(&p->fields[i].v);
@@ -245,6 +256,7 @@ struct kap_other_fields *kap_other_fields_push(struct kap_other_fields *o, size_
     o = append_row(o, kap_strn(body, put_body(body, o, o->popped + index, p, keep->selected)), rank);
     if (body != small)
         kap_free(body);
+    o->run_rank = rank;
     o->latest_ns = p->time_ns;
     return o;
 }

@@ -302,14 +302,14 @@ static bool is_plain(const struct kap_ring *r, const struct kap_ring_chunk *c, u
 /* Stores the fields of `p` that `keep` names. If only a selector reads the ring and the point has many fields, just the
  * selected one goes into a column, and the rest into `others`. */
 static inline void put_fields(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_point *p,
-                              const struct kap_columns *keep)
+                              const struct kap_columns *keep, bool continues_run)
 {
     const struct kap_sym *only = !keep->all && keep->n == 1 ? keep->names[0] : NULL;
     struct column *next = &c->column;
     if (keep->selected && (p->nfields >= WIDE_FIELDS || r->others)) {
         only = keep->selected;
         r->bytes -= r->others ? r->others->bytes : 0;
-        r->others = kap_other_fields_push(r->others, r->n, p, keep);
+        r->others = kap_other_fields_push(r->others, r->n, p, keep, continues_run);
         r->bytes += r->others->bytes;
     }
     for (uint32_t i = 0; i < p->nfields; i++)
@@ -317,12 +317,13 @@ static inline void put_fields(struct kap_ring *r, struct kap_ring_chunk *c, cons
             next = put_field(r, c, next, &p->fields[i]);
 }
 
-void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep)
+static void push_point(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep,
+                       bool continues_run)
 {
     struct kap_ring_chunk *c = get_chunk_for_push(r);
     const bool was_mixed = r->last_n && !is_plain(r, c, r->last_n), first = r->n == 0 && r->last_n == 0;
     put_time(r, c, p->time_ns);
-    put_fields(r, c, p, keep);
+    put_fields(r, c, p, keep, continues_run);
     if (keep->tags)
         put_tags(r, get_or_add_extra(r, c), p->tags);
     r->last_n++;
@@ -332,6 +333,16 @@ void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct k
         r->only_type = c->column.type;
     }
     r->mixed_chunks += !is_plain(r, c, r->last_n) - was_mixed;
+}
+
+void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep)
+{
+    push_point(r, p, keep, false);
+}
+
+void kap_ring_push_to_run(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep)
+{
+    push_point(r, p, keep, true);
 }
 
 void kap_ring_prefetch(const struct kap_ring *r)

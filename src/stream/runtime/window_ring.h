@@ -52,6 +52,8 @@ struct kap_ring {
 
 /* Appends a point, of which it stores the time and the columns in `keep`. */
 void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep);
+/* Like kap_ring_push(), for a point that is not older than the last one, and will be removed together with it. */
+void kap_ring_push_to_run(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep);
 /* Appends a point of which only one field is stored, whose `type` is KAP_FLOAT or KAP_INT. This is faster than
  * kap_ring_push(). */
 void kap_ring_push_number(struct kap_ring *r, int64_t time_ns, const struct kap_sym *key, enum kap_type type,

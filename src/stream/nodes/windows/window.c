@@ -643,6 +643,19 @@ static void add_point_by_count(struct kap_node *n, struct state *s, struct group
     }
 }
 
+/* Returns whether a point with this time continues a run (other_fields.h), so that no window has only one of it and the
+ * last point. An aligned window begins a period before a multiple of `every`, or with the points that have arrived
+ * after an early emission. */
+static bool continues_run(const struct state *s, const struct group *g, int64_t t_ns)
+{
+    const struct config *c = s->cfg;
+    if (!c->align || s->has_gaps || g->ring.n == 0 || (g->keeps_late_points && g->emitted_points >= g->ring.n))
+        return false;
+    const int64_t last_ns = kap_ring_last_time(&g->ring);
+    return last_ns <= t_ns &&
+           kap_time_truncate(add_saturating(t_ns, c->period_ns), c->every_ns) <= add_saturating(last_ns, c->period_ns);
+}
+
 static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
@@ -664,7 +677,10 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
         if (g->phase == PHASE_SILENT)
             end_silence(n, s, g, p->time_ns);
         advance_time(n, s, g, p->group, p->time_ns);
-        kap_ring_push(&g->ring, p, &s->keep);
+        if (s->keep.rank != KAP_RANK_NONE && continues_run(s, g, p->time_ns))
+            kap_ring_push_to_run(&g->ring, p, &s->keep);
+        else
+            kap_ring_push(&g->ring, p, &s->keep);
     }
     update_charge(n, s, g);
 }

@@ -1,6 +1,8 @@
 /* Functions over windows read columns and keep parts of what they found; a window whose output is watched hands its
  * points on one by one. Both must say the same, to the last bit: values, times, fields and tags. */
+#include "seeded.h"
 #include "soak.h"
+#include "base/time/duration.h"
 #include "stream/nodes/script.h"
 #include "stream/runtime/instance.h"
 
@@ -170,6 +172,67 @@ TEST(a_window_saves_other_fields_only_of_points_that_can_be_selected)
     struct kap_runner *rig = script_rig("stream|from()|window().period(1h).every(1m)|max('v')|log()");
     for (int i = 0; i < POINTS; i++)
         kap_buf_addf(&b, "m v=%d,a=1,b=2,c=3,d=4,e=5,f=6 %d\n", i * 7919 % 1009, i);
+    script_write(rig, b.p);
+    kap_buf_reset(&b);
+    kap_runner_save(rig, &b);
+    assert_in_range(b.n, 8 * POINTS, 16 * POINTS);
+    kap_runner_free(rig);
+}
+
+/* Equal values are frequent. Some points are late, and progress emits windows before these arrive. */
+static void check_aligned_selector(struct kap_random *r)
+{
+    static const char *const values[] = { "1", "1", "1i", "2", "-1", "9007199254740992i", "9007199254740993i" };
+    KAP_AUTO_BUF struct kap_buf script = { 0 }, b = { 0 }, want = { 0 }, got = { 0 };
+    const bool is_max = kap_random_below(r, 2);
+    const char *const name = is_max ? "max3" : "min3";
+    const uint64_t first = kap_random_below(r, KAP_COUNT(values)), nvalues = 1 + kap_random_below(r, 4);
+    kap_buf_addf(&script, "var w = stream|from()|window().period(%ds).every(%ds).align()%s\nw|%.3s('v')|log()\n",
+                 5 + (int)kap_random_below(r, 40), 5 + (int)kap_random_below(r, 8),
+                 kap_random_below(r, 4) ? "" : ".fillPeriod()", name);
+    KAP_AUTO_FREE char *with_second_child = kap_asprintf("%sw|count('n')", script.p);
+    struct kap_runner *rigs[] = { script_rig(with_second_child), script_rig(script.p) };
+    kap_runner_collect(rigs[0], name, &want);
+    kap_runner_collect(rigs[1], name, &got);
+    for (int i = 0; i < 200; i++) {
+        const int64_t time_ns = (1000 + i - (kap_random_below(r, 4) ? 0 : (int64_t)kap_random_below(r, 50))) * KAP_S;
+        const bool has_progress = kap_random_below(r, 10) == 0;
+        kap_buf_reset(&b);
+        kap_buf_addf(&b, "m v=%s,n=%di,a=1,b=2 %lld\n",
+                     values[(first + kap_random_below(r, nvalues)) % KAP_COUNT(values)], i, (long long)time_ns);
+        for (size_t k = 0; k < KAP_COUNT(rigs); k++) {
+            struct kap_instance *task = kap_runner_instance(rigs[k]);
+            script_write(rigs[k], b.p);
+            if (has_progress)
+                kap_instance_progress(task, kap_instance_find_node(task, "from1"),
+                                      &(struct kap_progress){ .time_ns = (1020 + i) * KAP_S });
+        }
+        if (kap_random_below(r, 40))
+            continue;
+        kap_buf_reset(&b);
+        kap_runner_save(rigs[1], &b);
+        kap_runner_free(rigs[1]);
+        rigs[1] = script_rig(script.p);
+        assert_int_equal(kap_runner_load(rigs[1], kap_buf_str(&b), NULL), KAP_OK);
+        kap_runner_collect(rigs[1], name, &got);
+    }
+    assert_non_null(want.p);
+    assert_string_equal(got.p, want.p);
+    kap_runner_free(rigs[0]);
+    kap_runner_free(rigs[1]);
+}
+
+TEST(an_aligned_window_has_all_fields_of_the_earliest_among_equal_values)
+{
+    for_seeds(150, check_aligned_selector);
+}
+
+TEST(an_aligned_window_saves_the_other_fields_of_one_point_for_each_interval)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct kap_runner *rig = script_rig("stream|from()|window().period(1h).every(1m).align()|max('v')|log()");
+    for (int i = 0; i < POINTS; i++)
+        kap_buf_addf(&b, "m v=0,a=1,b=2,c=3,d=4,e=5,f=6 %d000000000\n", i);
     script_write(rig, b.p);
     kap_buf_reset(&b);
     kap_runner_save(rig, &b);
