@@ -181,8 +181,10 @@ struct state {
      * is 0 if it has not. The table ends them a moment later. */
     int64_t ending_until_ns;
     struct other_ids other_ids;
-    /* The states of stateful expressions for each group (alert_lambda_states.h). */
-    struct kap_table lambda_states;
+    /* The states of stateful expressions for each group, or NULL, by the group's index (alert_lambda_states.h). Hosts
+     * write in about that order, so an array causes fewer cache misses than a hash table. */
+    struct group_lambda_states **lambda_states;
+    uint32_t nlambda_states, lambda_states_cap;
     struct period_warmup period_warmup;
     struct count_warmup count_warmup;
     /* Maps the ID of a group to the event ID under which it continues an alert of a renamed task. The values are owned,

@@ -1,11 +1,14 @@
 /* Implements alert_lambda_states.h, the states of an alert's expressions for each group. */
 #include "stream/nodes/alert/alert_lambda_states.h"
 
+#include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
 #include "stream/runtime/supplements.h"
 
-/* The states of one group, in the table `lambda_states` of struct state. */
-struct group_states {
+#include <assert.h>
+
+/* The states of one group, in the array `lambda_states` of struct state. */
+struct group_lambda_states {
     const struct kap_group *group;
     /* The state for each place, or NULL if there is no stateful expression. Owned. */
     struct kap_lambda_state *v[LAMBDA_STATES];
@@ -28,24 +31,17 @@ static bool is_ungrouped(const struct kap_group *kg)
     return kg->dims->n == 0 && !kg->dims->by_name;
 }
 
-static uint64_t hash_group(const struct kap_group *kg)
-{
-    return (kg->index + UINT64_C(1)) * UINT64_C(0x9e3779b97f4a7c15);
-}
-
 /* Returns NULL if the group has no states of its own. */
-static struct group_states *find_states(const struct state *s, const struct kap_group *kg)
+static struct group_lambda_states *find_states(const struct state *s, const struct kap_group *kg)
 {
-    struct group_states *states;
-    for (size_t at = 0; (states = kap_table_match(&s->lambda_states, hash_group(kg), &at));)
-        if (states->group == kg)
-            return states;
-    return NULL;
+    struct group_lambda_states *states = kg->index < s->nlambda_states ? s->lambda_states[kg->index] : NULL;
+    assert(!states || states->group == kg);
+    return states;
 }
 
-static struct group_states *ensure_states(struct kap_node *n, struct state *s, const struct kap_group *kg)
+static struct group_lambda_states *ensure_states(struct kap_node *n, struct state *s, const struct kap_group *kg)
 {
-    struct group_states *states = find_states(s, kg);
+    struct group_lambda_states *states = find_states(s, kg);
     if (states)
         return states;
     states = kap_small_calloc(sizeof *states);
@@ -53,7 +49,10 @@ static struct group_states *ensure_states(struct kap_node *n, struct state *s, c
     for (int place = 0; place < LAMBDA_STATES; place++)
         if (get_lambda(s->compiled, place))
             states->v[place] = kap_lambda_state_new(get_lambda(s->compiled, place));
-    kap_table_add(&s->lambda_states, hash_group(kg), states);
+    KAP_GROW(s->lambda_states, s->lambda_states_cap, kg->index + 1);
+    while (s->nlambda_states <= kg->index)
+        s->lambda_states[s->nlambda_states++] = NULL;
+    s->lambda_states[kg->index] = states;
     kap_node_charge(n, (int64_t)sizeof *states);
     return states;
 }
@@ -68,10 +67,10 @@ void alert_forget_lambda_states(struct kap_node *n, struct state *s, const struc
 {
     for (int place = 0; s->compiled && is_ungrouped(kg) && place < LAMBDA_STATES; place++)
         kap_lambda_state_reset(get_ungrouped_state(s->compiled, place));
-    struct group_states *states = find_states(s, kg);
+    struct group_lambda_states *states = find_states(s, kg);
     if (!states)
         return;
-    kap_table_remove(&s->lambda_states, hash_group(kg), states);
+    s->lambda_states[kg->index] = NULL;
     for (int place = 0; place < LAMBDA_STATES; place++)
         kap_lambda_state_free(states->v[place]);
     kap_small_free(states);
@@ -80,7 +79,7 @@ void alert_forget_lambda_states(struct kap_node *n, struct state *s, const struc
 
 void alert_save_lambda_states(struct kap_node *n, const struct state *s, const struct kap_group *kg)
 {
-    const struct group_states *states = find_states(s, kg);
+    const struct group_lambda_states *states = find_states(s, kg);
     if (!states)
         return;
     struct kap_snap w = kap_snap_writer(kap_saving_get_supplement(n, KAP_SUPPLEMENT_THIRD), LAMBDA_STATES_VERSION);
@@ -93,7 +92,7 @@ enum kap_status alert_load_lambda_states(struct kap_node *n, struct state *s, co
 {
     if (!s->compiled)
         alert_compile(n, s);
-    struct group_states *states = ensure_states(n, s, kg);
+    struct group_lambda_states *states = ensure_states(n, s, kg);
     for (int place = 0; place < LAMBDA_STATES; place++)
         KAP_TRY(kap_snap_get_lambda(r, states->v[place], err));
     return kap_snap_end(r, err);

@@ -97,7 +97,7 @@ void alert_close(struct kap_node *n, void *state)
     kap_free((void *)s->batch.points);
     kap_free(s->latest);
     alert_ids_done(s);
-    kap_table_done(&s->lambda_states);
+    kap_free((void *)s->lambda_states);
     kap_map_free(s->count_warmup.seen);
     kap_map_free(s->adopted_ids);
     kap_map_free(s->inherited);
