@@ -20,7 +20,7 @@ enum {
     /* The pause after a trim is this many times its processor time, but between a second and a minute. */
     PAUSE_FACTOR = 1000,
     /* The same after a round that has found little free memory, as in a large heap under a steady load. */
-    STEADY_PAUSE_FACTOR = 5000,
+    STEADY_PAUSE_FACTOR = 15000,
     /* The pause is ignored in this many calm rounds after a burst, during which the burst's memory becomes free. */
     ROUNDS_AFTER_BURST = 8,
     /* A server is calm while it uses less than 1/20 of a processor. */
@@ -78,7 +78,8 @@ static size_t trim(struct kap_trimmer *t, size_t min_bytes)
     const size_t freed_bytes = free_bytes - t->baseline_bytes;
     if (freed_bytes >= min_bytes) {
         malloc_trim(0);
-        t->baseline_bytes = mallinfo2().fordblks;
+        /* Counting visits every free chunk, and only a large trim changes the result much. */
+        t->baseline_bytes = freed_bytes < BUSY_MIN_BYTES ? free_bytes : mallinfo2().fordblks;
     }
     return freed_bytes;
 }
