@@ -6,6 +6,7 @@
 #include "base/system/cgroup.h"
 
 #include <fcntl.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -21,18 +22,15 @@ size_t kap_read_memory_limit(void)
     return (size_t)KAP_MIN(least, SIZE_MAX);
 }
 
-/* /proc/self/statm begins with three numbers of pages: all pages, resident pages, and resident pages that are backed by
- * files. */
+/* /proc/self/statm begins with two numbers of pages: all pages, and resident pages. */
 size_t kap_read_resident_bytes(void)
 {
-    char text[128] = "", *at = text;
+    char text[128] = "";
     const int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return 0;
     (void)!read(fd, text, sizeof text - 1);
     close(fd);
-    size_t pages[3];
-    for (size_t i = 0; i < KAP_COUNT(pages); i++)
-        pages[i] = strtoul(at, &at, 10);
-    return (pages[1] - KAP_MIN(pages[1], pages[2])) * (size_t)getpagesize();
+    const char *resident = strchr(text, ' ');
+    return resident ? strtoul(resident, NULL, 10) * (size_t)getpagesize() : 0;
 }

@@ -7,8 +7,8 @@
 
 /* Returns the limit in bytes: the smallest of the machine's memory, the limit of the control group, and `ulimit -m`. */
 size_t kap_read_memory_limit(void);
-/* Returns the bytes of resident memory, without file-backed pages, which the kernel can reclaim. Returns 0 if the
- * number cannot be read. */
+/* Returns the bytes of resident memory, or 0 if the number cannot be read. They include the code of the program and its
+ * libraries, about 20 MiB: a limit counts those pages too, and a server that has to give them up stalls. */
 size_t kap_read_resident_bytes(void);
 
 #endif
