@@ -332,6 +332,23 @@ static bool has_refused(struct kap_topics *ts, const struct kap_active_alert *o,
     return ret;
 }
 
+/* Counts a row that has all its escalations for each further schedule that it would page. */
+static void count_surplus_schedules(struct kap_topics *ts, struct unreached *u, const struct kap_active_alert *o,
+                                    int64_t wall_ns)
+{
+    struct kap_event *ev = kap_row_decode_event(o, kap_row_get_representative(ts, o));
+    struct kap_handler *h;
+    ev->level = o->level;
+    const bool may_page = !ev->is_internal_only && !kap_due_get_mutes(ts, o, ev, wall_ns);
+    for (size_t i = 0; may_page && (h = kap_topic_handler_at(o->topic, i)); i++) {
+        const struct kap_str schedule = kap_handler_get_schedule(h);
+        if (schedule.n && !kap_escalation_find(o, schedule) && kap_handler_is_in_hours(h, wall_ns) &&
+            kap_topic_matches_event(o->topic, h, ev))
+            count_unreached(u, o, KAP_UNREACHED_TOO_MANY, kap_sym(schedule));
+    }
+    kap_event_unref(ev);
+}
+
 /* Counts an open row for each reason why it has not reached somebody. */
 static void count_row(struct kap_topics *ts, struct unreached *u, const struct kap_active_alert *o, int64_t wall_ns)
 {
@@ -356,6 +373,8 @@ static void count_row(struct kap_topics *ts, struct unreached *u, const struct k
         else if (e->is_exhausted && o->level == KAP_LEVEL_CRITICAL)
             count_unreached(u, o, KAP_UNREACHED_EXHAUSTED, e->schedule);
     }
+    if (o->nescalations == KAP_ESCALATIONS_MAX)
+        count_surplus_schedules(ts, u, o, wall_ns);
 }
 
 void kap_topics_each_unreached(struct kap_topics *ts, void (*fn)(void *ctx, const struct kap_unreached_alerts *u),
@@ -388,6 +407,9 @@ void kap_unreached_write_text(const struct kap_unreached_alerts *u, struct kap_b
         kap_buf_adds(out, "nobody was reached to take over or help with ");
     else if (u->why == KAP_UNREACHED_EXHAUSTED)
         kap_buf_addf(out, "the schedule %.*s has no further step and `repeat: never`, and nobody has acknowledged ",
+                     KAP_STR_ARG(u->name));
+    else if (u->why == KAP_UNREACHED_TOO_MANY)
+        kap_buf_addf(out, "an alert pages at most %d schedules, so %.*s was not notified of ", KAP_ESCALATIONS_MAX,
                      KAP_STR_ARG(u->name));
     else if (u->why == KAP_UNREACHED_PEOPLE)
         kap_buf_addf(out, "nobody in the schedule %.*s was reached for ", KAP_STR_ARG(u->name));

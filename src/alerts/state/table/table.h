@@ -303,6 +303,7 @@ enum kap_unreached_reason {
     KAP_UNREACHED_UNMATCHED,   /* A `match` cannot be evaluated, or a handler that matches has missed the alert. */
     KAP_UNREACHED_FILTERED,    /* Every `match` is false for the alert, which is the user's choice. */
     KAP_UNREACHED_EXHAUSTED,   /* Nobody has acknowledged the critical alert, and its escalation has no more steps. */
+    KAP_UNREACHED_TOO_MANY,    /* The schedule has no escalation, because the alert has as many as it can have. */
 };
 
 /* The open alerts of one topic that have reached nobody for the same reason. */
