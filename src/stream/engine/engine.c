@@ -20,10 +20,19 @@ static const struct kap_engine_limits default_limits = {
 
 /* Returns the default size of the series cache, which may take an eighth of the process's memory. A series with its
  * routes takes about 512 bytes, so with 1 GiB the cache holds the series of 5,000 Telegraf hosts. More series change
- * no result, but agents send theirs in turn, so nearly every point would then have to create its series again. */
+ * no result, but agents send theirs in turn, so nearly every point would then have to create its series again. The
+ * upper limit is enough for 350,000 hosts, which is more than one cluster can serve. */
 static size_t choose_max_series(size_t process_bytes)
 {
-    return process_bytes ? KAP_MIN(process_bytes / 8 / 512, (size_t)4 << 20) : default_limits.max_series;
+    return process_bytes ? KAP_MIN(process_bytes / 8 / 512, (size_t)16 << 20) : default_limits.max_series;
+}
+
+/* Returns the default limit of names. They are never freed, and each takes about 128 bytes, so they may take a quarter
+ * of the process's memory. A writer that puts an ID into the names of its fields would otherwise use up all of it. */
+static size_t choose_max_names(size_t process_bytes)
+{
+    const size_t fitting = process_bytes ? KAP_MAX(process_bytes / 4 / 128, (size_t)1 << 18) : SIZE_MAX;
+    return KAP_MIN(fitting, default_limits.max_names);
 }
 
 static struct kap_engine_limits apply_default_limits(const struct kap_engine_limits *l)
@@ -36,7 +45,7 @@ static struct kap_engine_limits apply_default_limits(const struct kap_engine_lim
         .max_measurements = l->max_measurements ? l->max_measurements : default_limits.max_measurements,
         .task_bytes = l->task_bytes,
         .process_bytes = l->process_bytes,
-        .max_names = l->max_names ? l->max_names : default_limits.max_names,
+        .max_names = l->max_names ? l->max_names : choose_max_names(l->process_bytes),
     };
 }
 

@@ -48,7 +48,7 @@ struct kap_engine_limits {
     size_t task_bytes;
     /* Memory that the process may use. Tasks refuse new groups as it runs short (no limit). */
     size_t process_bytes;
-    /* Number of distinct measurement, tag and field names in the process (4,194,304). */
+    /* Number of distinct measurement, tag and field names in the process (by its memory, at most 4,194,304). */
     size_t max_names;
 };
 
