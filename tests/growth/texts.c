@@ -285,7 +285,7 @@ const struct reader growing_readers[] = {
     { 0 },
 };
 
-/* ---- past the limits of docs/reference/files.md and docs/reference/tickscript.md ---- */
+/* ---- past the limits of docs/reference/limits.md ---- */
 
 static void large(struct kap_buf *b, size_t mib)
 {
