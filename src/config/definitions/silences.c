@@ -145,13 +145,15 @@ static bool has_silence(struct kap_stored_silences *st, struct kap_str id)
     return o.has_wanted;
 }
 
-/* Stores a silence, unless it is new and would exceed the limit. The caller holds `change_lock`. */
+/* Stores a silence, unless it is new and would exceed the limit. Acknowledgements have more room, so that a program
+ * that creates too many silences does not keep people from stopping their pages. The caller holds `change_lock`. */
 static enum kap_status store_silence(struct kap_stored_silences *st, const struct kap_silence *s, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     struct kap_json j;
-    if (kap_silences_len(st->silences) >= KAP_SILENCES_MAX && !has_silence(st, s->id))
-        return kap_fail(err, KAP_ELIMIT, "there are %d silences already", KAP_SILENCES_MAX);
+    const size_t limit = s->is_acknowledgement ? 2 * KAP_SILENCES_MAX : KAP_SILENCES_MAX;
+    if (kap_silences_len(st->silences) >= limit && !has_silence(st, s->id))
+        return kap_fail(err, KAP_ELIMIT, "there are %zu silences already", limit);
     kap_json_init(&j, &json, false);
     kap_silence_json(s, &j);
     return kap_definitions_put(st->definitions, KAP_DEFINITION_SILENCE, s->id, kap_buf_str(&json), err);

@@ -17,7 +17,8 @@ enum kap_status kap_stored_silences_new(struct kap_definitions *definitions, str
                                         struct kap_stored_silences **ret, struct kap_error *err);
 void kap_stored_silences_free(struct kap_stored_silences *s); /* Accepts NULL. */
 /* Stores a silence and puts it into effect. Frees the content of `s`, also on failure. It also deletes the silences
- * that expired more than a day ago. Returns KAP_ELIMIT if there are KAP_SILENCES_MAX already. */
+ * that expired more than a day ago. Returns KAP_ELIMIT if there are KAP_SILENCES_MAX already, or for an
+ * acknowledgement twice as many. */
 enum kap_status kap_stored_silences_put(struct kap_stored_silences *st, struct kap_silence *s, int64_t now_ns,
                                         struct kap_error *err);
 /* Deletes a silence. Returns KAP_ENOTFOUND if there is none. */

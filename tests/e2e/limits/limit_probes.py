@@ -57,7 +57,7 @@ def post(path, make_body, method='POST'):
 
 
 def write(test, lines, db='other'):
-    return test.request('POST', f'/write?db={db}', gzip.compress(lines.encode(), 1), {'Content-Encoding': 'gzip'})
+    return test.request('POST', f'/write?db={db}&rp=autogen', gzip.compress(lines.encode(), 1), {'Content-Encoding': 'gzip'})
 
 
 def make_comments(size):
@@ -204,13 +204,6 @@ def define_person(test, contacts, name='ann'):
         {'kind': 'post', 'options': {'url': f'{test.pages.url}/{i}'}} for i in range(contacts)]})
 
 
-def add_override(test, i):
-    if i == 0:
-        define_schedule(test)
-    begin = f'2100-01-01T{i // 3600:02}:{i // 60 % 60:02}:{i % 60:02}Z'
-    return test.request('POST', API + '/oncall/overrides', {'schedule': 'duty', 'person': 'p0', 'from': begin, 'to': '2100-01-02T00:00:00Z'})
-
-
 def define_task(make_script, make_vars=lambda n: {}, status='disabled'):
     def send(test, n):
         return test.request('POST', API + '/tasks', {'id': test.make_name(), 'dbrps': [{'db': 'other', 'rp': 'autogen'}], 'status': status,
@@ -302,7 +295,8 @@ PROBES = {
 
     'a cluster': [
         constant('src/base/daemon/members.h', 'KAP_MEMBERS_MAX'), constant('src/protocol/catalog/catalog.h', 'KAP_CATALOG_ENTRIES'),
-        fill(post(API + '/alerts/silences', lambda i: {'topic': f'muted{i}', 'duration': '1h'})), fill(add_override),
+        fill(post(API + '/alerts/silences', lambda i: {'topic': f'muted{i}', 'duration': '1h'})),
+        constant('src/config/definitions/overrides.c', 'MAX_OVERRIDES'),
         fill(lambda test, i: test.request('PUT', f'{API}/alerts/heartbeats/h{i}', {'interval': '1h', 'topic': 'team'}), margin=1)],
     'a definition': [
         refused(define_task(lambda n: "var a = ''\nstream|from().measurement(a)", make_long_var), margin=8192),

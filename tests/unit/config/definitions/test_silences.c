@@ -138,6 +138,13 @@ TEST(ended_ones_make_room)
     }
     assert_int_equal(put(silences, "too many", now_ns, now_ns + KAP_HOUR), KAP_ELIMIT);
     assert_int_equal(put(silences, "new", now_ns, now_ns), KAP_OK); /* one that is there may end */
+    struct kap_silence taken;
+    json_auto_t *json = json_pack("{ssssss}", "id", "taken", "topic", "t", "duration", "1h");
+    OK(kap_silence_make(json, now_ns, &taken, &err), &err);
+    taken.is_acknowledgement = true;
+    assert_int_equal(put(silences, "last", now_ns + 1, now_ns + KAP_HOUR), KAP_OK);
+    assert_int_equal(kap_silences_len(all), KAP_SILENCES_MAX);
+    OK(kap_stored_silences_put(silences, &taken, now_ns, &err), &err);
     kap_stored_silences_free(silences);
     kap_silences_free(all);
     kap_definitions_memory_free(store);
