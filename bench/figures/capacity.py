@@ -50,6 +50,15 @@ def render_cold_start(sites: list[Figures]) -> str:
 {table}'''
 
 
+def render_handshakes(sites: list[Figures]) -> str:
+    found = [site['this'] for site in sites]
+    table = format_table(['key', 'this, s', 'nginx, s', 'findings'],
+                         ([one['key'], one['seconds'], one['nginx_seconds'], describe_findings(one)] for one in found))
+    return f'''The time until each of {found[0]['hosts']:,} hosts has had a write accepted, by a server with {found[0]['cores']:.2g} cores.
+
+{table}'''
+
+
 def render_point_cost(sites: list[Figures]) -> str:
     table = compare_builds(sites, {'cpu_us': 'processor µs a point', 'mib': 'resident MiB', 'disk': 'bytes written to disk for a point',
                                    'load_us': 'processor µs of the hosts for a point'}, has_ratios=True)
@@ -74,3 +83,5 @@ the threads of one cluster can serve **{round(found['largest_site'], -3):,.0f} h
 
 RENDERERS: dict[str, Callable[[list[Figures]], str]] = {
     'overload': render_overload, 'cold-start': render_cold_start, 'point-cost': render_point_cost, 'threads': render_threads}
+# RESULTS.md does not have these parts.
+SOAK_RENDERERS: dict[str, Callable[[list[Figures]], str]] = {'https': render_overload, 'handshakes': render_handshakes}

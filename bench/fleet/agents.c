@@ -4,7 +4,8 @@
  * An agent behaves as the output `influxdb` of Telegraf with its default settings. It collects one round of lines in
  * each interval. A flush sends the buffer in batches, oldest first, on a connection that stays open. A batch that gets
  * no 204 within 5 s goes to the next server. If no server accepts it, the flush ends, and the batch stays in the
- * buffer until the next one. A full buffer drops its oldest round.
+ * buffer until the next one. A full buffer drops its oldest round. With HTTPS each connection makes a full handshake,
+ * because Go's client resumes no session by default. The agents do not verify the certificate.
  *
  * Making and compressing the lines of each host would take as long as the server needs for them. So the hosts of a
  * group share their values, and the compressed template of each round (templates.h). */
@@ -14,7 +15,10 @@
 #include <arpa/inet.h>
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/tcp.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -33,7 +37,8 @@ enum { STEP_US = 10000 };
 
 /* The class Counts in agents.py has the same fields, and explains them. */
 struct counts {
-    long points, accepted, refused, refused_without_retry_after, other_statuses, timeouts, broken, dropped_points;
+    long points, accepted, refused, refused_without_retry_after, other_statuses, timeouts, broken, dropped_points,
+        new_hosts;
     double longest_acceptance_s, longest_refusal_s;
 };
 
@@ -47,9 +52,12 @@ struct agent {
     unsigned failures;
     /* The time for a flush has come while the previous one was running. */
     bool is_flush_due;
+    /* A server has accepted one of its writes. */
+    bool is_known;
     struct connection {
         struct agent *agent;
         int fd; /* It is -1 while the connection is closed. */
+        SSL *tls;
     } connections[MAX_SERVERS];
     /* The connection of the current or latest request. */
     struct connection *current;
@@ -68,6 +76,9 @@ struct fleet {
     int epoll;
     unsigned size, servers;
     uint16_t ports[MAX_SERVERS];
+    /* With HTTPS, the settings of the connections and the header line with the token. Otherwise NULL and empty. */
+    SSL_CTX *tls;
+    char authorization[256];
     /* The limit of open files allows each agent a connection to every server, as Telegraf has. */
     bool keeps_connections;
     /* The agents with a request in progress, oldest first. */
@@ -102,14 +113,15 @@ static void remove_oldest_rounds(struct agent *a, unsigned count)
 }
 
 /* Returns the request for the agent's batch, which is valid until the next call. */
-static const char *format_request(const struct agent *a, size_t *bytes)
+static const char *format_request(const struct fleet *f, const struct agent *a, size_t *bytes)
 {
     static uint8_t gzip[(BATCH_ROUNDS + 1) * MAX_ROUND_BYTES];
     static char request[2 * sizeof gzip];
     const uint8_t *end = put_gzip(gzip, a->buffer, a->batch_rounds, a->host);
     char *to = stpcpy(request, "POST /write?db=telegraf HTTP/1.1\r\nHost: 127.0.0.1\r\nUser-Agent: Telegraf\r\n"
                                "Transfer-Encoding: chunked\r\nContent-Encoding: gzip\r\n"
-                               "Content-Type: text/plain; charset=utf-8\r\nAccept-Encoding: gzip\r\n\r\n");
+                               "Content-Type: text/plain; charset=utf-8\r\nAccept-Encoding: gzip\r\n");
+    to = stpcpy(stpcpy(to, f->authorization), "\r\n");
     for (const uint8_t *p = gzip; p < end; p += CHUNK_BYTES) {
         const size_t n = end - p < CHUNK_BYTES ? (size_t)(end - p) : CHUNK_BYTES;
         *to++ = "0123456789abcdef"[n / 16];
@@ -124,6 +136,8 @@ static const char *format_request(const struct agent *a, size_t *bytes)
 
 static void close_connection(struct connection *c)
 {
+    SSL_free(c->tls);
+    c->tls = NULL;
     if (c->fd >= 0)
         close(c->fd);
     c->fd = -1;
@@ -147,14 +161,35 @@ static void open_connection(struct fleet *f, struct agent *a)
     require(bind(a->current->fd, (const struct sockaddr *)&own, sizeof own) == 0, "bind");
     (void)connect(a->current->fd, (const struct sockaddr *)&server, sizeof server);
     require(epoll_ctl(f->epoll, EPOLL_CTL_ADD, a->current->fd, &event) == 0, "epoll_ctl");
+    if (!f->tls)
+        return;
+    a->current->tls = SSL_new(f->tls);
+    require(a->current->tls && SSL_set_fd(a->current->tls, a->current->fd), "SSL_new");
+    SSL_set_connect_state(a->current->tls);
+}
+
+/* Works like recv(), and continues the handshake if that is incomplete. */
+static ssize_t receive_bytes(struct connection *c, char *to, size_t bytes)
+{
+    if (!c->tls)
+        return recv(c->fd, to, bytes, 0);
+    ERR_clear_error();
+    int n = 0, last;
+    while ((last = SSL_read(c->tls, to + n, (int)bytes - n)) > 0)
+        n += last;
+    const int error = SSL_get_error(c->tls, last);
+    errno = error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? EAGAIN : ECONNRESET;
+    return n ? n : -1;
 }
 
 /* Sends as much of the request as the socket takes. An error shows as an event of the socket. */
-static void send_request(struct agent *a)
+static void send_request(const struct fleet *f, struct agent *a)
 {
     size_t bytes;
-    const char *request = format_request(a, &bytes);
-    const ssize_t n = send(a->current->fd, request + a->sent_bytes, bytes - a->sent_bytes, MSG_NOSIGNAL);
+    const char *request = format_request(f, a, &bytes) + a->sent_bytes;
+    const size_t rest = bytes - a->sent_bytes;
+    const ssize_t n = a->current->tls ? SSL_write(a->current->tls, request, (int)rest)
+                                      : send(a->current->fd, request, rest, MSG_NOSIGNAL);
     a->sent_bytes += n > 0 ? (size_t)n : 0;
     a->is_sent = a->sent_bytes == bytes;
 }
@@ -175,7 +210,7 @@ static void begin_request(struct fleet *f, struct agent *a)
     if (a->current->fd < 0)
         open_connection(f, a);
     else
-        send_request(a);
+        send_request(f, a);
 }
 
 /* Begins the next batch, or ends the flush if the buffer is empty. */
@@ -198,6 +233,8 @@ static void end_request(struct fleet *f, struct agent *a, bool is_accepted)
     if (is_accepted) {
         remove_oldest_rounds(a, a->batch_rounds);
         f->counts.points += (long)a->batch_rounds * LINES;
+        f->counts.new_hosts += !a->is_known;
+        a->is_known = true;
     }
     if (!is_accepted && ++a->failures < f->servers)
         begin_request(f, a);
@@ -219,16 +256,19 @@ static void count_response(struct counts *counts, const char *response, long sta
 }
 
 /* Ends the request if its response has arrived or its connection is lost, and returns whether it did. The server sends
- * a short response in one piece. */
+ * the head of a response in one piece. With HTTPS its body may arrive later, and is then skipped. */
 static bool read_response(struct fleet *f, struct connection *c)
 {
     struct agent *a = c->agent;
-    char response[4096];
-    const ssize_t n = recv(c->fd, response, sizeof response - 1, 0);
+    char data[4096];
+    const ssize_t n = receive_bytes(c, data, sizeof data - 1);
     if (n < 0 && errno == EAGAIN)
         return false;
-    response[n > 0 ? n : 0] = 0;
-    const long status = strncmp(response, "HTTP/1.1 ", 9) == 0 ? strtol(response + 9, NULL, 10) : 0;
+    data[n > 0 ? n : 0] = 0;
+    const char *response = strstr(data, "HTTP/1.1 ");
+    if (n > 0 && !response)
+        return false;
+    const long status = response ? strtol(response + 9, NULL, 10) : 0;
     if (!status || !a->is_sent || strcasestr(response, "\r\nConnection: close"))
         close_connection(c);
     if (!a->batch_rounds || c != a->current)
@@ -263,7 +303,7 @@ static void serve_sockets(struct fleet *f)
             struct agent *a = c->agent;
             const bool has_ended = events[i].events & (EPOLLIN | EPOLLERR | EPOLLHUP) && read_response(f, c);
             if (!has_ended && a->batch_rounds && !a->is_sent && c == a->current)
-                send_request(a);
+                send_request(f, a);
         }
     }
 }
@@ -299,9 +339,30 @@ struct fleet *create_fleet(unsigned size, const uint16_t *ports, unsigned server
         a->host = (unsigned)(a - f->agents);
         a->current = a->connections;
         for (unsigned i = 0; i < MAX_SERVERS; i++)
-            a->connections[i] = (struct connection){ a, -1 };
+            a->connections[i] = (struct connection){ a, -1, NULL };
     }
     return f;
+}
+
+/* Makes the agents write by HTTPS, with this token. Call it before the first round. */
+void secure_fleet(struct fleet *f, const char *token)
+{
+    f->tls = SSL_CTX_new(TLS_client_method());
+    require(f->tls, "SSL_CTX_new");
+    snprintf(f->authorization, sizeof f->authorization, "Authorization: Token %s\r\n", token);
+}
+
+/* Makes each agent's first handshake, one after the other. On a busy machine, all of them within the first round would
+ * delay this thread for so long that hosts would really be silent. Call it after secure_fleet(). */
+void connect_fleet(struct fleet *f)
+{
+    for (struct agent *a = f->agents; a < f->agents + f->size; a++) {
+        a->current = &a->connections[a->host % f->servers];
+        open_connection(f, a);
+        fcntl(a->current->fd, F_SETFL, 0);
+        require(SSL_do_handshake(a->current->tls) == 1, "SSL_do_handshake");
+        fcntl(a->current->fd, F_SETFL, O_NONBLOCK);
+    }
 }
 
 void free_fleet(struct fleet *f)
@@ -311,6 +372,7 @@ void free_fleet(struct fleet *f)
             close_connection(&a->connections[i]);
         remove_oldest_rounds(a, a->rounds);
     }
+    SSL_CTX_free(f->tls);
     close(f->epoll);
     free(f);
 }

@@ -16,16 +16,16 @@ PLACEHOLDER = b'\1\2\3\4\5'  # see templates.h
 
 class Counts(ctypes.Structure):
     """What happened to the requests. `points` were accepted, and `dropped_points` fell out of full buffers. `refused` requests got 503,
-    and `broken` ones lost their connection or got none."""
+    and `broken` ones lost their connection or got none. `new_hosts` have had their first write accepted."""
     _fields_ = [*((name, ctypes.c_long) for name in ('points', 'accepted', 'refused', 'refused_without_retry_after', 'other_statuses',
-                                                     'timeouts', 'broken', 'dropped_points')),
+                                                     'timeouts', 'broken', 'dropped_points', 'new_hosts')),
                 ('longest_acceptance_s', ctypes.c_double), ('longest_refusal_s', ctypes.c_double)]
 
 
 def build_library(folder: Path) -> ctypes.CDLL:
     file = folder / 'agents.so'
     sources = [*Path(__file__).parent.glob('*.c'), JUDGE / 'body.c']
-    subprocess.run(['cc', '-O2', '-shared', '-fPIC', '-o', file, *sources, '-lisal', '-lz'], check=True)
+    subprocess.run(['cc', '-O2', '-shared', '-fPIC', '-o', file, *sources, '-lisal', '-lz', '-lssl', '-lcrypto'], check=True)
     library = ctypes.CDLL(str(file))
     library.create_fleet.restype = library.create_template.restype = ctypes.c_void_p
     return library
@@ -46,7 +46,14 @@ class Agents(threading.Thread):
         self.last_round: int | None = None  # After this round the hosts only send what they have buffered.
         self.round = -1  # the latest round that has begun
         self.points = 0  # that were accepted before the latest take_counts()
+        self.longest_lag_s = 0.0  # by which a round has ended late, because this thread lacked processor time
         self.stopping = threading.Event()
+
+    def use_https(self, token: str) -> None:
+        self.library.secure_fleet(self.fleet, token.encode())
+
+    def connect_hosts(self) -> None:
+        self.library.connect_fleet(self.fleet)
 
     def create_template(self, host: int, round: int, planted: tuple[object, ...]) -> int:
         form = self.data.form(host % data.KINDS, round, planted).replace(b'@@@@@', PLACEHOLDER)
@@ -65,6 +72,7 @@ class Agents(threading.Thread):
         for host in list(self.silent):
             collected[host] = None
         self.library.play_round(self.fleet, self.order, collected, *map(ctypes.c_double, (began, self.spread, began + data.INTERVAL)))
+        self.longest_lag_s = max(self.longest_lag_s, time.time() - began - data.INTERVAL)
         for template in set(templates) - {0}:
             self.library.release_template(ctypes.c_void_p(template))
 

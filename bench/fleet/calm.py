@@ -8,9 +8,9 @@ from pathlib import Path
 from .site import Site, read_cpu_seconds
 
 
-def serve_hosts(build: Path, hosts: int, members: int, parent: Connection) -> None:
+def serve_hosts(build: Path, hosts: int, members: int, key: str, parent: Connection) -> None:
     """Sends the servers' process IDs once the hosts write, and runs until the parent closes its end."""
-    with Site(build, hosts, members) as site:
+    with Site(build, hosts, members, key=key) as site:
         site.begin()
         parent.send([member.process.pid for member in site.members])
         parent.poll(None)
@@ -19,10 +19,10 @@ def serve_hosts(build: Path, hosts: int, members: int, parent: Connection) -> No
 class CalmSite:
     """Runs during its `with` block. It has a process of its own, as one limit of open files does not suffice for two sites."""
 
-    def __init__(self, build: Path, hosts: int, members: int) -> None:
+    def __init__(self, build: Path, hosts: int, members: int, key: str) -> None:
         context = multiprocessing.get_context('spawn')
         self.child, self.parent = context.Pipe()
-        self.process = context.Process(target=serve_hosts, args=(build, hosts, members, self.parent))
+        self.process = context.Process(target=serve_hosts, args=(build, hosts, members, key, self.parent))
         self.pids: list[int] = []
         self.readings: list[tuple[float, list[float]]] = []  # the time, and the processor seconds of each server
 

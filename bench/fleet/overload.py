@@ -117,8 +117,8 @@ def await_recovery(site: Site) -> float:
     return seconds
 
 
-def measure_overload(build: Path, hosts: int, members: int, rounds: int = 12) -> dict[str, Any]:
-    with CalmSite(build, hosts // 2, members) as reference, Site(build, hosts, members) as site:
+def measure_overload(build: Path, hosts: int, members: int, key: str = '', rounds: int = 12) -> dict[str, Any]:
+    with CalmSite(build, hosts // 2, members, key) as reference, Site(build, hosts, members, key=key) as site:
         site.begin()
         operator = Operator(site)
         site.wait_rounds(WARM_ROUNDS)
@@ -140,9 +140,10 @@ def measure_overload(build: Path, hosts: int, members: int, rounds: int = 12) ->
         wrong = site.finish(20, ignored={'lost dead_1m'})  # That rule needs two further minutes.
         wrong.update(f'failed {failure}' for failure in operator.failures)
         wrong.update(f'critical {name}' if name != 'WritesRefused' else 'no page' for name in list_own_alerts(site) ^ {'WritesRefused'})
-        wrong.update({'refused while calm': calm.counts['refused'],
+        wrong.update({'refused while calm': calm.counts['refused'], 'other status': counts['other_statuses'],
                       'dead host not reported': int(not is_reported_dead(site)), 'no Retry-After': counts['refused_without_retry_after'],
                       'long log': int(figures['log_lines'] >= MAX_LOG_LINES), 'memory grows': int(figures['memory_ratio'] > MAX_MEMORY_RATIO)})
+        wrong['machine too busy for the hosts'] = int(site.agents.longest_lag_s > data.INTERVAL)  # They were then really silent.
         if members == 1:  # In a cluster a refused host tries every member, so refusals take much of the quota.
             wrong.update({'no response in time': figures['timeouts'], 'slow call': int(figures['longest_call_s'] > MAX_CALL_SECONDS)})
         return figures | {'wrong': dict(+wrong)}

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from .agents import Agents
+from .https import enable_https, issue_token
 from .judge import cluster, data, endpoint, notifications, tasks
 
 LEAST_HOSTS = 60  # With fewer, two problems of one task would overlap on a host.
@@ -72,9 +73,9 @@ class Sample:
 
 
 class Site:
-    """The members have the default settings. As a context manager it stops them, and removes their folders."""
+    """The members have the default settings, or with `key` HTTPS and tokens. As a context manager it stops them, and removes their folders."""
 
-    def __init__(self, build: Path, hosts: int, members: int = 1, spread: float = 9) -> None:
+    def __init__(self, build: Path, hosts: int, members: int = 1, spread: float = 9, key: str = '') -> None:
         if not LEAST_HOSTS <= hosts <= allow_hosts(hosts):
             raise ValueError(f'a site has {LEAST_HOSTS} hosts or more, and the limit of open files must allow a connection for each')
         self.cluster = cluster.Cluster(build, [f'server{letter}' for letter in 'ABCDE'[:members]])
@@ -83,6 +84,8 @@ class Site:
         settings = f'max-connections = {max(DEFAULT_CONNECTIONS, hosts + SPARE_FILES)}'
         for member in self.members:  # The request log is on by default.
             member.config.write_text(member.config.read_text().replace('log-enabled = false', settings))
+            if key:
+                enable_https(member, key)
         self.notifications = notifications.Notifications(self.folder / 'notifications')
         self.endpoint = endpoint.Endpoint(self.notifications.receive)
         self.agents = Agents(hosts, spread, [member.http for member in self.members], self.notifications, self.folder)
@@ -108,6 +111,9 @@ class Site:
             first.define(name, script, db='telegraf')
         for member in self.members:
             cluster.wait_for('the tasks run', lambda: member.running() >= scripts.keys() and member.request('GET', '/ready')[0] == 200, 120)
+        if first.tls:
+            self.agents.use_https(issue_token(self.cluster))
+            self.agents.connect_hosts()
         self.agents.data.start = (int(time.time()) // data.INTERVAL + 1) * data.INTERVAL
         self.agents.start()
         time.sleep(max(self.agents.data.start - time.time() - .1, 0))
