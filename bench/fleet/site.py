@@ -106,14 +106,14 @@ class Site:
         self.cluster.start().join()
         self.first_pids = {member.process.pid for member in self.members}
         first, scripts = self.members[0], tasks.make_scripts()
+        if first.tls:  # This comes before the tasks, whose deadmen would report the time that it takes.
+            self.agents.use_https(issue_token(self.cluster))
+            self.agents.connect_hosts()
         first.post('/alerts/topics/site/handlers', {'id': 'sink', 'kind': 'post', 'options': {'url': self.endpoint.url}})
         for name, script in scripts.items():
             first.define(name, script, db='telegraf')
         for member in self.members:
             cluster.wait_for('the tasks run', lambda: member.running() >= scripts.keys() and member.request('GET', '/ready')[0] == 200, 120)
-        if first.tls:
-            self.agents.use_https(issue_token(self.cluster))
-            self.agents.connect_hosts()
         self.agents.data.start = (int(time.time()) // data.INTERVAL + 1) * data.INTERVAL
         self.agents.start()
         time.sleep(max(self.agents.data.start - time.time() - .1, 0))
