@@ -256,7 +256,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
               for name, cases in judged.items()),
             Step('threads/walk-through', Load.ALONE, 'scripts/check-threads build/tsan cluster', ('build/threads',)),
             *(Step(name, Load.ALONE, command, (RELEASE, ASSERTIONS)) for name, command in alone.items()),
-            Step('overloaded-site', Load.ALONE, f'bench/capacity {b.release} overload', (RELEASE,), features=('root',))]
+            Step('overloaded-site', Load.ALONE, f'bench/capacity {b.release} overload https handshakes', (RELEASE,), features=('root',))]
 
 
 MODES: dict[str, Callable[[Builds, int], list[Step]]] = {'check': list_short_steps, 'check-rest': list_remaining_steps, 'soak': soak}

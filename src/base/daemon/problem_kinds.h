@@ -306,12 +306,12 @@ KIND(POSTS_EXPIRED, "PostsExpired", "sender", CLUSTER, CRITICAL, 0, 0, 300,
      "Correct the clock of the sender or of the server, and check that NTP runs on both.")
 KIND(TEXTS_CUT, "TextsCut", "sender", CLUSTER, WARNING, 0, 0, 150,
      "Alerts of {subject} [lose/lost] their long texts",
-     "[Memory is short or the alerts are too large](../reference/senders.md#limits), so the sender's texts are cut.",
+     "[Memory is short or the alerts are too large](../reference/limits.md), so the sender's texts are cut.",
      "End old alerts with `kapacitor alert end`, and make the sender use aliases and close its alerts.")
 KIND(ALERTS_REFUSED, "AlertsRefused", "sender", CLUSTER, CRITICAL, 0, 0, 150,
      "New alerts of {subject} [are/were] refused",
      "The sender's alerts or pings have been refused for 30 s or more, or one has met a "
-     "[limit](../reference/senders.md#limits) of memory or open alerts. They page nobody.",
+     "[limit](../reference/limits.md) of memory or open alerts. They page nobody.",
      "Correct what the message names. At a limit, end old alerts with `kapacitor alert end`, and make the sender "
      "close its alerts.")
 
@@ -347,7 +347,7 @@ KIND(LOG_LINES_DROPPED, "LogLinesDropped", "", MEMBER, WARNING, 0, 0, 60,
      "Check the program that reads the log, or the disk of the log file.")
 KIND(CONNECTIONS_WAIT, "ConnectionsWait", "", MEMBER, CRITICAL, 0, 0, 60,
      "{host} [is/was] short of connections",
-     "In the last minute, nearly all [HTTP connections](../reference/files.md#limits) were in use, so that clients "
+     "In the last minute, nearly all [HTTP connections](../reference/limits.md#resources) were in use, so that clients "
      "had to reconnect. Or the server lacked file descriptors, memory or the time for TLS handshakes to accept them.",
      "Raise the limit of open files, with `LimitNOFILE` or `ulimit -n`, or raise `[http] max-connections`. For "
      "handshakes, use a certificate with an ECDSA key.")
