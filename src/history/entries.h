@@ -25,13 +25,15 @@ struct kap_recorded_change {
     bool silenced; /* The alert was muted, so no notification was sent. */
 };
 
-/* Records a person's response to an alert, which is an acknowledgement or a handover. */
+/* Records a person's response to an alert, which is an acknowledgement, a handover or an escalation. */
 struct kap_recorded_response {
     int64_t at_ns; /* Wall-clock time of the response. */
     /* The name of the person who has responded, and the note that this person has left. */
     struct kap_str by, note;
     /* The person to whom the alert was handed over. It is empty for an acknowledgement. */
     struct kap_str to;
+    /* The person has moved the alert to its next step. `to` is empty then. */
+    bool is_escalation;
 };
 
 /* The result of one attempt to deliver an event to a handler. */

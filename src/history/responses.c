@@ -56,10 +56,12 @@ void kap_response_search_examine(void *ctx, const struct kap_silence *s)
     kap_buf_addf(&key, "%lld %.*s %.*s", (long long)s->created_ns, KAP_STR_ARG(s->author), KAP_STR_ARG(s->comment));
     if (a && s->created_ns >= search->q->from_ns && s->created_ns < search->q->to_ns &&
         !kap_map_put(search->reported, kap_buf_str(&key), search->reported)) {
-        const bool is_handover = a->handed_by.n > 0;
+        const bool is_escalation = kap_str_is(s->id, KAP_ESCALATION_RESPONSE_ID),
+                   is_handover = a->handed_by.n > 0 && !is_escalation;
         search->fn(search->ctx, &(struct kap_recorded_response){ .at_ns = s->created_ns,
                                                                  .by = is_handover ? a->handed_by : s->author,
                                                                  .note = s->comment,
-                                                                 .to = is_handover ? s->author : KAP_STR("") });
+                                                                 .to = is_handover ? s->author : KAP_STR(""),
+                                                                 .is_escalation = is_escalation });
     }
 }

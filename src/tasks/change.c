@@ -38,6 +38,8 @@ enum kap_status kap_definition_new_for_request(struct kap_tasks *t, enum kap_def
         id = kap_str(uuid);
     }
     KAP_TRY(kap_definition_check_id(what, id, err));
+    if (kap_str_is(id, ".") || kap_str_is(id, ".."))
+        return kap_fail(err, KAP_EINVAL, "%s ID must not be \".\" or \"..\", which no URL can name", what);
     struct kap_definition *other = kap_tasks_get(t, kind, id);
     if (other) {
         kap_definition_unref(other);

@@ -56,9 +56,14 @@ static void add_failed_handlers(const struct kap_api *api, struct kap_request *r
 static void list_hints(void *ctx, struct kap_request *rq)
 {
     const struct kap_str task = kap_request_query(rq, "task");
+    bool checks_series;
+    if (!kap_query_word(rq, "series", "false", "true", &checks_series))
+        return;
     json_auto_t *proposal = task.n ? json_pack("{s:{s%:n}}", "tasks", task.p, task.n) : propose_stored_definitions(ctx);
     json_auto_t *findings = kap_api_validate_with_data(ctx, rq, proposal), *response = json_pack("{s:[]}", "hints");
     json_t *hints = json_object_get(response, "hints");
+    if (checks_series)
+        kap_api_find_unfed_rules(ctx, json_object_get(proposal, "tasks"), findings);
     if (task.n == 0)
         add_failed_handlers(ctx, rq, hints);
     for (size_t i = 0; i < json_array_size(findings) && json_array_size(hints) < HINTS_MAX; i++) {
@@ -73,6 +78,6 @@ static void list_hints(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_hints[] = {
-    { "GET", "/definitions/check", list_hints, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "task" },
+    { "GET", "/definitions/check", list_hints, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "task series" },
     { 0 },
 };

@@ -68,7 +68,7 @@ static void write_response(void *j, const struct kap_recorded_response *r)
 {
     kap_json_object(j);
     kap_json_member_time(j, "time", r->at_ns);
-    kap_json_member_cstr(j, "what", r->to.n ? "handed-over" : "acknowledged");
+    kap_json_member_cstr(j, "what", r->is_escalation ? "escalated" : r->to.n ? "handed-over" : "acknowledged");
     kap_json_member_str(j, "by", r->by);
     if (r->to.n)
         kap_json_member_str(j, "to", r->to);

@@ -271,6 +271,72 @@ static json_t *validate_with_store(const struct kap_api *api, const struct kap_r
     return findings;
 }
 
+/* --- Stored rules whose selectors have no series --- */
+
+#define UNFED_RULES_NS (3 * KAP_S) /* A screen waits for the result. */
+
+/* Returns a new object with the expression of each of the `tasks` that queries this store. A rule that tests for absent
+ * series is left out. */
+static json_t *collect_stored_expressions(const struct kap_api *api, json_t *tasks,
+                                          const struct kap_prometheus_store *store)
+{
+    json_t *expressions = json_object();
+    for (void *it = json_object_iter(tasks); it; it = json_object_iter_next(tasks, it)) {
+        const char *id = json_object_iter_key(it);
+        json_auto_t *task = kap_tasks_get_rule(api->tasks, KAP_DEFINITION_TASK, kap_str(id));
+        json_auto_t *rule = kap_rule_script_read(kap_json_get_str(task, "script"), kap_tasks_registry(api->tasks));
+        const struct kap_str name = kap_json_get_str(rule, "store");
+        json_t *text = json_object_get(json_object_get(rule, "rule"), "expr");
+        if (json_is_string(text) && !strstr(json_string_value(text), "absent") &&
+            (name.n ? kap_str_eq(name, store->name) : store == find_default_store(api)))
+            json_object_set(expressions, id, text);
+    }
+    return expressions;
+}
+
+/* Adds the findings about the `expressions` of one store, which is asked once for each selector. */
+static void find_unfed_expressions(const struct store_check *check, struct kap_prometheus_store store,
+                                   json_t *expressions)
+{
+    json_auto_t *is_unfed = json_object();
+    const json_t *text;
+    const char *id;
+    store.timeout_ns = KAP_MIN(store.timeout_ns, UNFED_RULES_NS);
+    struct kap_prometheus *client = kap_prometheus_new(&store);
+    json_object_foreach(expressions, id, text)
+    {
+        json_auto_t *selectors = kap_promql_find_selectors(kap_json_text(text), true);
+        for (void *it = json_object_iter(selectors); it; it = json_object_iter_next(selectors, it)) {
+            const char *selector = json_object_iter_key(it);
+            if (!json_object_get(is_unfed, selector) && kap_clock_mono(check->api->clock) < check->end_ns)
+                json_object_set_new(is_unfed, selector, json_boolean(lacks_series(check, client, selector)));
+            if (json_is_true(json_object_get(is_unfed, selector)))
+                json_array_append_new(check->findings,
+                                      json_pack("{s:s, s:s, s:s, s:s, s:o}", "kind", "task", "id", id, "severity",
+                                                "warning", "check", "no-series", "message",
+                                                json_sprintf("%s has had no series in the last day", selector)));
+        }
+    }
+    kap_prometheus_free(client);
+}
+
+void kap_api_find_unfed_rules(const struct kap_api *api, json_t *tasks, json_t *findings)
+{
+    const struct kap_prometheus_store *first = find_default_store(api);
+    if (!first)
+        return;
+    const struct kap_node_defaults *d = &kap_tasks_registry(api->tasks)->defaults;
+    for (const struct kap_prometheus_store *store = first; store < d->prometheus + d->nprometheus; store++) {
+        if (!store->enabled)
+            continue;
+        json_auto_t *expressions = collect_stored_expressions(api, tasks, store);
+        const struct store_check check = { .api = api,
+                                           .findings = findings,
+                                           .end_ns = kap_clock_mono(api->clock) + UNFED_RULES_NS };
+        find_unfed_expressions(&check, *store, expressions);
+    }
+}
+
 /* --- The route --- */
 
 static void check_definitions(void *ctx, struct kap_request *rq)

@@ -16,6 +16,9 @@ struct kap_validation_site kap_api_get_validation_site(const struct kap_api *api
 /* Validates a proposal, and compares its tasks with the recent input. The caller owns the array of findings, which
  * includes the hints. */
 json_t *kap_api_validate_with_data(const struct kap_api *api, const struct kap_request *rq, const json_t *proposal);
+/* Appends a finding for each selector without series in the stored rules in PromQL whose IDs are the keys of `tasks`.
+ * It asks the stores for a few seconds at most, and says nothing about the rules that it has not reached by then. */
+void kap_api_find_unfed_rules(const struct kap_api *api, json_t *tasks, json_t *findings);
 /* Validates a definition that has just been stored, and adds the first few findings to the response as
  * X-Kapacitor-Warning headers. Call it before responding. `kinds` is the plural of its kind, such as "tasks". Takes
  * over the reference to `body`. For a task, a JSON null means the stored one.

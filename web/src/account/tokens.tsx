@@ -114,6 +114,7 @@ export function TokensSection({ user }: { user: CurrentUser }) {
   const revoke = async (token: Token) => {
     if (!(await confirmAction(`Revoke ${token.name}`, 'Programs that use this token are refused from then on.'))) return
     await deleteResource(getTokenPath(token))
+    showMessage(`${token.name} is revoked.`)
     if (token.name === createdToken?.name && token.user === createdToken.user) setCreatedToken(undefined)
   }
   return (

@@ -99,7 +99,8 @@ export const ignoreNotFound = (error: ApiError): boolean => {
   return true
 }
 
-export const deleteResource = (path: string): Promise<unknown> => request('DELETE', path).catch(ignoreNotFound)
+/* Returns whether the object was gone already. */
+export const deleteResource = (path: string): Promise<boolean> => request('DELETE', path).then(() => false, ignoreNotFound)
 
 /* Rethrows an error, and shows the login form if the session has ended. */
 export const requireLoginOn401 = (error: ApiError): never => {

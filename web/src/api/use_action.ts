@@ -1,11 +1,15 @@
 /* The hook with which buttons and forms change something on the server. */
 
 import { useRef, useState } from 'preact/hooks'
+import { showMessage } from '../components/toast'
 import { noteActionEnded, noteActionStarted } from '../lib/double_press'
-import { type ApiError, requireLoginOn401 } from './client'
+import { ApiError, requireLoginOn401 } from './client'
 import { refetch } from './use_response'
-/* Returns [run, error]. run(action) runs the action and, if it succeeds, refetches all responses. `error` is that of the latest action. */
-export function useAction(): [(action: () => Promise<unknown>) => Promise<void>, ApiError | undefined] {
+
+export type RunAction = (action: () => Promise<unknown>) => Promise<void>
+
+/* Returns [run, error]. run(action) runs the action and refetches all responses. `error` is that of the latest action. */
+export function useAction(): [RunAction, ApiError | undefined] {
   const [error, setError] = useState<ApiError>()
   const isRunning = useRef(false) // A second press is ignored while the action runs.
   const run = async (action: () => Promise<unknown>) => {
@@ -16,8 +20,16 @@ export function useAction(): [(action: () => Promise<unknown>) => Promise<void>,
     try {
       await action().catch(requireLoginOn401)
       refetch()
-    } catch (error) {
-      setError(error as ApiError)
+    } catch (caught) {
+      const { status, message } = caught as ApiError
+      const isRefused = status >= 400 && status < 500
+      if (isRefused && error?.isOutcomeUnknown) {
+        // The unanswered attempt may be the cause. A message says so too, because the button and its banner may then disappear.
+        const text = `The repetition is refused: ${message.replace(/\.$/, '')}.`
+        setError(new ApiError(status, text, true))
+        showMessage(`The outcome is unknown. ${text} The first attempt may have taken effect.`)
+      } else setError(caught as ApiError)
+      if (isRefused) refetch() // The screen then shows what has changed meanwhile.
     }
     noteActionEnded()
     isRunning.current = false

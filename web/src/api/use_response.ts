@@ -15,7 +15,7 @@ interface CacheEntry {
   error?: ApiError | undefined
   refreshOn: string
   isFetching: boolean
-  needsRefetch: boolean // A change was announced during the current fetch.
+  needsRefetch: boolean // A change was announced during the current fetch, or while no component used the entry.
   subscribers: Map<() => void, number> // This maps the callback of each component to its polling interval in milliseconds.
 }
 
@@ -53,6 +53,7 @@ async function fetchEntry(key: string, entry: CacheEntry): Promise<void> {
     if (!body) persistEntry(key, entry)
   } catch (error) {
     const { status } = error as ApiError
+    if (status === 404) entry.value = undefined // It was deleted.
     if (status === 401) checkConnection(true)
     else if (status) entry.error = error as ApiError
     else entry.isStale = entry.value !== undefined // No response has arrived.
@@ -117,7 +118,7 @@ export function useResponse<T>(path: string, refreshOn = '', intervalMs = 60_000
     if (!path) return
     entry.subscribers.set(forceUpdate, intervalMs)
     entry.refreshOn = refreshOn
-    if (entry.isStale || !entry.receivedAt || Date.now() - entry.receivedAt > 2000) fetchEntry(key, entry)
+    if (entry.isStale || entry.needsRefetch || Date.now() - entry.receivedAt > 2000) fetchEntry(key, entry)
     return () => {
       entry.subscribers.delete(forceUpdate)
       // Going back shows the previous content; it is dropped after a minute without use.
@@ -129,7 +130,11 @@ export function useResponse<T>(path: string, refreshOn = '', intervalMs = 60_000
 
 /* Fetches the responses in use that depend on a kind of change, by default all of them. */
 export function refetch(kind = ''): void {
-  for (const [key, entry] of cache) if (entry.subscribers.size && (!kind || entry.refreshOn.includes(kind))) fetchEntry(key, entry)
+  for (const [key, entry] of cache) {
+    if (kind && !entry.refreshOn.includes(kind)) continue
+    if (entry.subscribers.size) fetchEntry(key, entry)
+    else entry.needsRefetch = true
+  }
 }
 
 /* Fetches the responses that are stale, or older than the polling interval of one of their components. */

@@ -2,12 +2,18 @@
 
 import type { Member } from '../api/types'
 
-/* Returns the member's name, or else its host or ID. The name of a member that is down may be unknown. */
-export const getMemberName = (member: Member): string => member.name ?? member['api-address']?.replace(/:\d+$/, '') ?? member.id
-
 let knownMembers: Member[] = []
 
-/* Stores the latest list of members for replaceMemberAddresses(). */
+/* The name of a member that is down may be unknown. */
+const getHostName = (member: Member): string => member.name ?? member['api-address']?.replace(/:\d+$/, '') ?? member.id
+
+/* Returns the member's name, or else its host or ID. Members with the same name get their ports too. */
+export function getMemberName(member: Member): string {
+  const isAmbiguous = knownMembers.some((other) => other.id !== member.id && getHostName(other) === getHostName(member))
+  return getHostName(member) + ((isAmbiguous && /:\d+$/.exec(member['api-address'] ?? '')?.[0]) || '')
+}
+
+/* Stores the latest list of members, which their names depend on. */
 export function rememberMembers(members: Member[] | undefined): void {
   knownMembers = members ?? knownMembers
 }

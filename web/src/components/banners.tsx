@@ -13,6 +13,8 @@ import { scrollIntoView } from '../lib/viewport'
 import { Button } from './button'
 import { LevelIcon } from './level_icon'
 
+const isUnanswered = ({ isOutcomeUnknown, status }: ApiError): boolean => isOutcomeUnknown && (!status || status >= 500)
+
 /* Shows the message of a failed request. A status of 500 or more is shown too, because it may come from a proxy. If the outcome
  * is unknown, it offers the other members, because a dialog may cover the connection banner. */
 export const ErrorBanner = ({ error, title }: { error: ApiError | undefined; title?: string }) =>
@@ -23,9 +25,9 @@ export const ErrorBanner = ({ error, title }: { error: ApiError | undefined; tit
         {error.isOutcomeUnknown ? <b>The outcome is unknown. </b> : title && <b>{title} </b>}
         {error.message}
         {error.status >= 500 && ` (${error.status})`}
-        {error.isOutcomeUnknown && ' The action may have taken effect. You can repeat it.'}
+        {error.isOutcomeUnknown && ` The action may have taken effect.${isUnanswered(error) ? ' You can repeat it.' : ''}`}
       </span>
-      {error.isOutcomeUnknown &&
+      {isUnanswered(error) &&
         readOtherMembers().map(({ name, address }) => (
           <Button key={address} label={`Continue on ${name}`} onClick={() => switchToMember(address)} />
         ))}

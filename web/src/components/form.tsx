@@ -3,8 +3,10 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { ApiError, request } from '../api/client'
+import { useAction } from '../api/use_action'
 import { createStore } from '../lib/store'
 import { ErrorBanner } from './banners'
+import { Button } from './button'
 import { Dialog } from './dialog'
 import { FieldError } from './field_errors'
 
@@ -29,22 +31,29 @@ const focusFirstField = (element: HTMLElement | null): void => element?.querySel
 /* The error that the open dialog shows at one of its fields. */
 const fieldError = createStore<FieldError | undefined>(undefined)
 
-/* The fields appear when `isReady`, and the first one gets the focus. An error is shown at the field that it names, or else below the
- * fields. */
+/* A dialog that runs `onSubmit` as an action. The fields appear when `isReady`, and the first one gets the focus. An error is shown at the
+ * field that it names, or else below the fields. */
 export function FormDialog(props: {
   title: string
-  isReady: boolean
-  onSubmit: () => void
+  isReady?: boolean
+  loadError?: ApiError | undefined
+  canSubmit?: boolean
+  submitLabel?: string
+  onSubmit: () => Promise<unknown>
+  otherActions?: Record<string, (() => Promise<unknown>) | false | undefined> // The keys are the labels of their buttons.
+  note?: ComponentChildren // It stands beside the buttons, which stay in view.
+  closeLabel?: string
   onClose: () => void
   children: ComponentChildren
-  footer: ComponentChildren
-  error: ApiError | undefined
 }) {
+  const { isReady = true, canSubmit = true, submitLabel = 'Save', otherActions = {}, closeLabel = 'Cancel' } = props
+  const isDisabled = !isReady || !canSubmit
+  const [runAction, actionError] = useAction()
+  const error = actionError ?? props.loadError
   const form = useRef<HTMLFormElement>(null)
   const [generalError, setGeneralError] = useState<ApiError>()
   useLayoutEffect(() => {
     const controls = [...(form.current?.querySelectorAll<HTMLInputElement>('.labelled [name]') ?? [])]
-    const { error } = props
     const errorWithField = error instanceof FieldError ? error : undefined
     const control = controls.find((input) => input.name === errorWithField?.field)
     for (let details = control?.closest('details'); details; details = details.parentElement?.closest('details')) details.open = true
@@ -52,7 +61,7 @@ export function FormDialog(props: {
     fieldError.set(control && errorWithField)
     setGeneralError(control ? undefined : errorWithField ? new ApiError(400, `${errorWithField.field}: ${errorWithField.message}`) : error)
     return () => fieldError.set(undefined)
-  }, [props.error])
+  }, [error])
   return (
     <Dialog label={props.title} onClose={props.onClose} wide ignoresBackdropClick>
       <form
@@ -61,17 +70,28 @@ export function FormDialog(props: {
         onInput={(event) => (event.target as HTMLInputElement).name === fieldError.value?.field && fieldError.set(undefined)}
         onSubmit={(event) => {
           event.preventDefault()
-          props.onSubmit()
+          runAction(props.onSubmit)
         }}
       >
         <h2 class="headline">{props.title}</h2>
-        {props.isReady && (
+        {isReady && (
           <div class="form-fields" ref={focusFirstField}>
             {props.children}
           </div>
         )}
         <ErrorBanner error={generalError} />
-        {props.footer}
+        <div class="actions">
+          {props.note}
+          {submitLabel && (
+            <button class="button primary" type="submit" disabled={isDisabled}>
+              {submitLabel}
+            </button>
+          )}
+          {Object.entries(otherActions).map(
+            ([label, action]) => action && <Button key={label} label={label} disabled={!isReady} onClick={() => runAction(action)} />
+          )}
+          <Button label={closeLabel} onClick={props.onClose} />
+        </div>
       </form>
     </Dialog>
   )

@@ -10,16 +10,17 @@ import { LevelIcon } from './level_icon'
 
 const MAX_SHOWN = 10
 
-/* Shows the hints about all definitions of a kind, or only those about the task `task`. */
+/* Returns the hints about all definitions of a kind, or only those about the task `task`. They are undefined while they load. */
+export function useHints(kind: string | undefined, task = '') {
+  const query = new URLSearchParams({ task, series: `${kind === 'task'}` })
+  // The server reads recent data for this request, so it is repeated only rarely.
+  const { value } = useResponse<Responses['listHints']>(kind ? `/definitions/check?${query}` : '', '', 2 * MINUTE)
+  return value?.hints.filter((hint) => hint.kind === kind)
+}
+
 export function Hints({ kind, task }: { kind: 'task' | 'handler' | 'schedule'; task?: string }) {
   const [showsAll, setShowsAll] = useState(false)
-  // The server reads recent data for this request, so it is repeated only rarely.
-  const response = useResponse<Responses['listHints']>(
-    `/definitions/check${task ? `?${new URLSearchParams({ task })}` : ''}`,
-    '',
-    2 * MINUTE
-  )
-  const hints = response.value?.hints.filter((hint) => hint.kind === kind) ?? []
+  const hints = useHints(kind, task) ?? []
   return (
     <>
       {hints.slice(0, showsAll ? undefined : MAX_SHOWN).map(({ id, line, message }) => (

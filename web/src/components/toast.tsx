@@ -1,5 +1,7 @@
 /* The message that confirms an action at the bottom of the screen for ten seconds, with an optional Undo. */
 
+import type { ApiError } from '../api/client'
+import { refetch } from '../api/use_response'
 import { createStore } from '../lib/store'
 
 export const toast = createStore<{ text: string; undo?: (() => Promise<unknown>) | undefined } | undefined>(undefined)
@@ -16,22 +18,28 @@ export function showMessage(text: string, undo?: () => Promise<unknown>): void {
   hideTimer = setTimeout(() => toast.set(undefined), 10_000)
 }
 
+/* Says whether the action is undone, unless `undo` has a message of its own. After an unknown outcome, the user can try again. */
+async function runUndo(undo: () => Promise<unknown>): Promise<void> {
+  toast.set(undefined)
+  try {
+    await undo()
+    if (!toast.value) showMessage('The change is undone.')
+  } catch (error) {
+    const { isOutcomeUnknown, message } = error as ApiError
+    showMessage(`${isOutcomeUnknown ? 'The outcome is unknown' : 'Not undone'}: ${message}`, isOutcomeUnknown ? undo : undefined)
+  }
+  refetch()
+}
+
 export function Toast() {
-  const message = toast.use()
+  const { text, undo } = toast.use() ?? {}
   return (
     <div class="toast" role="status">
-      {message && (
+      {text && (
         <p>
-          {message.text}{' '}
-          {message.undo && (
-            <button
-              type="button"
-              class="link-button"
-              onClick={() => {
-                toast.set(undefined)
-                message.undo?.().catch((e) => showMessage(`Not undone: ${e.message}`))
-              }}
-            >
+          {text}{' '}
+          {undo && (
+            <button type="button" class="link-button" onClick={() => runUndo(undo)}>
               Undo
             </button>
           )}

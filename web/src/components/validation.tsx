@@ -1,14 +1,12 @@
 /* Has the server validate a definition while the user edits it, and shows the warnings. A proposal is a set of unsaved definitions. */
 
 import type { ComponentChildren } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
 import { request } from '../api/client'
 import type { Item, Responses } from '../api/types'
+import { useLoaded } from '../api/use_loaded'
 import { capitalize } from '../lib/format'
 import { findingToError } from './field_errors'
 import { LevelIcon } from './level_icon'
-
-const DEBOUNCE_MS = 300
 
 /* An error prevents saving. A warning is a mistake that the server accepts, and a hint is a suspicion that comes from the data. */
 export type Finding = Omit<Item<Responses['checkDefinitions']['findings']>, 'severity' | 'check'> & { severity: string; check: string }
@@ -18,31 +16,19 @@ async function validateDefinitions(proposal: object): Promise<Finding[]> {
   return [...findings, ...hints]
 }
 
-/* Throws if the server would refuse the proposal. Unlike the refusal itself, the error names the invalid field. */
-export async function assertValid(proposal: object): Promise<void> {
-  const error = (await validateDefinitions(proposal)).find((finding) => finding.severity === 'error')
+/* Throws if the server would refuse the proposal. Unlike the refusal itself, the error names the invalid field. Returns the warnings. */
+export async function assertValid(proposal: object): Promise<Finding[]> {
+  const findings = await validateDefinitions(proposal)
+  const error = findings.find((finding) => finding.severity === 'error')
   if (error) throw findingToError(error)
+  return findings
 }
 
 /* Returns the warnings and hints about a proposal. Pass the saved definitions that affect the result as `dependencies`, so that a change
  * to them repeats the validation. */
 export function useWarnings(proposal: object | undefined, dependencies?: unknown): Finding[] {
-  const [warnings, setWarnings] = useState<Finding[]>([])
-  useEffect(() => {
-    if (!proposal) return
-    let isCurrent = true
-    const check = () =>
-      validateDefinitions(proposal).then(
-        (all) => isCurrent && setWarnings(all.filter((finding) => finding.severity !== 'error')),
-        () => {} // The connection banner reports a server that does not respond.
-      )
-    const timer = setTimeout(check, DEBOUNCE_MS)
-    return () => {
-      isCurrent = false
-      clearTimeout(timer)
-    }
-  }, [JSON.stringify([proposal, dependencies])])
-  return warnings
+  const { value = [] } = useLoaded(proposal && (() => validateDefinitions(proposal)), [proposal, dependencies])
+  return value.filter((finding) => finding.severity !== 'error')
 }
 
 export const Warning = ({ children }: { children: ComponentChildren }) => (
@@ -54,9 +40,9 @@ export const Warning = ({ children }: { children: ComponentChildren }) => (
 
 export const Warnings = ({ findings }: { findings: Finding[] }) => (
   <>
-    {findings.map(({ message, line }) => (
+    {findings.map(({ message, line, check }) => (
       <Warning key={`${line} ${message}`}>
-        <span>{capitalize(message).replace(/(?<![.?])$/, '.')}</span>
+        <span>{(check === 'no-series' ? message : capitalize(message)).replace(/(?<![.?])$/, '.')}</span>
       </Warning>
     ))}
   </>

@@ -112,6 +112,7 @@ export function DeliveriesScreen() {
   const discardMarked = async () => {
     if (!(await confirmAction(`Discard ${pluralize(marked.size, 'notification')}`, 'They are deleted and will not be sent.'))) return
     for (const id of marked) await deleteResource(`/alerts/dead-letters/${id}`)
+    showMessage(`${pluralize(marked.size, 'notification')} discarded.`)
   }
   return (
     <main>

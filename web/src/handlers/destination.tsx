@@ -78,6 +78,7 @@ export function useDestination(
     kind,
     configuredSections: service.isBeingEnabled ? [kind?.service?.section ?? ''] : [],
     isLoaded,
+    mayChangeConfig: service.mayChangeConfig,
     wasLoaded: wasLoaded.current,
     readOptions,
     assertAddress,

@@ -3,9 +3,7 @@
 import { useState } from 'preact/hooks'
 import { ignoreNotFound, request } from '../api/client'
 import type { Handler, Responses, Schemas } from '../api/types'
-import { useAction } from '../api/use_action'
 import { useResponse } from '../api/use_response'
-import { Button } from '../components/button'
 import { FormDialog, TextField } from '../components/form'
 import { confirmAction } from '../components/prompt'
 import { showMessage } from '../components/toast'
@@ -25,6 +23,7 @@ import { TopicAdvice, TopicField } from './topic_field'
 import { useFedTopics } from './topic_sources'
 
 const DEFAULT_TOPIC = 'ops' // The forms of rules begin with this topic too.
+const SAVE_AND_TEST = 'Save and send a test message'
 
 /* Returns the handlers of named topics, without those that scripts define. Returns undefined while they load. */
 export const useTopicHandlers = (): Handler[] | undefined =>
@@ -57,7 +56,6 @@ export function HandlerDialog({
   const fedTopics = useFedTopics()
   const [created, setCreated] = useState<ReceiverId>() // If the test of a new handler fails, saving again updates that handler.
   const [enteredNames, setEnteredNames] = useState<Partial<ReceiverId>>({})
-  const [runAction, error] = useAction()
   const task = existing && getTaskOfTopic(existing.topic)
   const storedId = existing && !task ? `${existing.topic}/${existing.handler}` : ''
   const storedHandler = useStoredDefinition<Schemas['Handler']>('handlers', storedId, existing ? getHandlerPath(existing) : '')
@@ -84,7 +82,7 @@ export function HandlerDialog({
     handlers: {
       [`${topic}/${handler}`]: { ...storedHandler.value, topic, id: handler, kind, ...changes, options: destination.readOptions() }
     },
-    configures: [service?.section ?? ''] // The dialog saves the service too.
+    configures: destination.mayChangeConfig ? [service?.section ?? ''] : [] // The dialog then saves the service too.
   })
   const tryBuildProposal = () => {
     try {
@@ -105,7 +103,9 @@ export function HandlerDialog({
   }
   const save = async ({ shouldSendTest }: { shouldSendTest: boolean }) => {
     destination.assertAddress()
-    if (!task) await assertValid(buildProposal())
+    const findings = task ? [] : await assertValid(buildProposal())
+    if (!savedHandler && !destination.mayChangeConfig && findings.some(({ check }) => check === 'disabled'))
+      throw new Error(`${getProductName(kind)} is not set up on this server. Ask an admin for that, or for the permission config_api.`)
     await storedHandler.assertUnchanged()
     if (!task && !(await confirmPageEffects(buildProposal()))) return
     await destination.save(handler, saveHandler)
@@ -124,28 +124,16 @@ export function HandlerDialog({
     <FormDialog
       title={savedHandler ? `Settings of ${handler}` : 'New handler'}
       isReady={isDefinitionLoaded && destination.wasLoaded}
-      onSubmit={() => runAction(() => save({ shouldSendTest: !existing && !!testable }))}
+      onSubmit={() => save({ shouldSendTest: !existing && !!testable })}
       onClose={onClose}
-      error={error ?? storedHandler.error}
-      footer={
-        <>
-          <Warnings findings={warnings} />
-          <div class="actions">
-            <button class="button primary" type="submit" disabled={!canSave}>
-              {!existing && testable ? 'Save and send a test message' : 'Save'}
-            </button>
-            {testable && (
-              <Button
-                label={existing ? 'Save and send a test message' : 'Only save'}
-                disabled={!canSave}
-                onClick={() => runAction(() => save({ shouldSendTest: !!existing }))}
-              />
-            )}
-            {savedHandler && !task && <Button label="Delete…" disabled={!canSave} onClick={() => runAction(remove)} />}
-            <Button label={created ? 'Close' : 'Cancel'} onClick={onClose} />
-          </div>
-        </>
-      }
+      loadError={storedHandler.error}
+      canSubmit={canSave}
+      submitLabel={!existing && testable ? SAVE_AND_TEST : 'Save'}
+      otherActions={{
+        [existing ? SAVE_AND_TEST : 'Only save']: canSave && testable && (() => save({ shouldSendTest: !!existing })),
+        'Delete…': savedHandler && !task && remove
+      }}
+      closeLabel={created ? 'Close' : 'Cancel'}
     >
       <SourceNotice folder="handlers" id={storedId} />
       {savedHandler ? (
@@ -173,6 +161,7 @@ export function HandlerDialog({
       )}
       {!task && conditions.fields}
       {!task && chat.fields}
+      <Warnings findings={warnings} />
     </FormDialog>
   )
 }

@@ -204,5 +204,5 @@ export function useServiceSettings(
   const hasMailSender = !isDisabled && !!savedOptions.from
   // A user who may not read the configuration cannot know that a default is missing.
   const lacksDefault = (option: string) => mayChangeConfig && !`${savedOptions[option] ?? ''}`
-  return { mainFields, advancedFields, save, isLoaded, elementOption, isBeingEnabled, hasMailSender, lacksDefault }
+  return { mainFields, advancedFields, save, isLoaded, mayChangeConfig, elementOption, isBeingEnabled, hasMailSender, lacksDefault }
 }

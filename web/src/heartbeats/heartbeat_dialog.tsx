@@ -2,14 +2,13 @@
 
 import { useState } from 'preact/hooks'
 import { LEVEL_CHOICES, parseLabels, usePagedTopics } from '../alerts/actions/alert_fields'
-import { API_URL } from '../api/client'
+import { API_URL, ignoreNotFound } from '../api/client'
 import { currentUser } from '../api/session'
 import type { Heartbeat, Responses } from '../api/types'
-import { useAction } from '../api/use_action'
 import { useResponse } from '../api/use_response'
-import { Button } from '../components/button'
 import { FieldError } from '../components/field_errors'
 import { FormDialog, SelectField, TextField } from '../components/form'
+import { ExternalLink } from '../components/links'
 import { confirmAction } from '../components/prompt'
 import { showMessage } from '../components/toast'
 import { confirmPageEffects, describeLostPages } from '../handlers/page_effects'
@@ -46,7 +45,6 @@ export function HeartbeatDialog(props: { editedName: string | undefined; usedNam
   const stored = useStoredDefinition<Heartbeat>('heartbeats', editedName ?? '', getHeartbeatPath(editedName ?? ''))
   const topics = usePagedTopics()
   const [edits, setEdits] = useState<Partial<Draft>>({})
-  const [runAction, error] = useAction()
   const draft = { ...toDraft(stored.value, topics?.[0]?.[0] ?? ''), ...edits }
   const hasCron = draft.cron.trim() !== ''
   const isReady = !!topics && (!editedName || !!stored.value)
@@ -71,7 +69,8 @@ export function HeartbeatDialog(props: { editedName: string | undefined; usedNam
   const remove = async (name: string) => {
     const lost = await describeLostPages({ heartbeats: { [name]: null } })
     if (!(await confirmAction(`Delete ${name}`, `Nobody is alerted any more when its pings stop.${lost}`))) return
-    await stored.change('DELETE', getHeartbeatPath(name))
+    await stored.change('DELETE', getHeartbeatPath(name)).catch(ignoreNotFound)
+    showMessage(`The heartbeat ${name} is deleted.`)
     onClose()
   }
   const hasUnlistedTopic = !topics?.some(([topic]) => topic === draft.topic)
@@ -83,18 +82,11 @@ export function HeartbeatDialog(props: { editedName: string | undefined; usedNam
     <FormDialog
       title={editedName ? `Heartbeat ${editedName}` : 'New heartbeat'}
       isReady={isReady}
-      error={error ?? stored.error}
-      onSubmit={() => runAction(save)}
+      loadError={stored.error}
+      onSubmit={save}
       onClose={onClose}
-      footer={
-        <div class="actions">
-          <button class="button primary" type="submit" disabled={!isReady || !draft.topic}>
-            Save
-          </button>
-          {editedName && <Button label="Delete…" disabled={!isReady} onClick={() => runAction(() => remove(editedName))} />}
-          <Button label="Cancel" onClick={onClose} />
-        </div>
-      }
+      canSubmit={!!draft.topic}
+      otherActions={{ 'Delete…': !!editedName && (() => remove(editedName)) }}
     >
       <SourceNotice folder="heartbeats" id={editedName ?? ''} />
       <div class="field-row">
@@ -129,6 +121,11 @@ export function HeartbeatDialog(props: { editedName: string | undefined; usedNam
       <p>
         A job pings it with <code style={{ overflowWrap: 'anywhere' }}>{formatPingCommand(draft.id.trim())}</code>
       </p>
+      {currentUser.value?.authentication && (
+        <p class="muted">
+          For $TOKEN, create a token with the permission post_alerts under <ExternalLink href="/account">Account</ExternalLink>.
+        </p>
+      )}
     </FormDialog>
   )
 }

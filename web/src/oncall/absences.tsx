@@ -23,28 +23,13 @@ const overlap = (a: Range, b: Range): boolean => Date.parse(a.from) < Date.parse
 /* onSaved() gets the ID of the new absence. */
 export function AbsenceDialog({ person, onSaved, onClose }: { person: string; onSaved: (id: string) => void; onClose: () => void }) {
   const [draft, setDraft] = useState({ from: '', to: '' })
-  const [runAction, error] = useAction()
   const zone = createTimeZone(getBrowserZone())
   const save = async () => {
     const absence = { person, from: draft.from && fromInputValue(zone, draft.from), to: fromInputValue(zone, draft.to) }
     onSaved((await request<Responses['defineAbsence']>('POST', '/oncall/absences', absence)).id)
   }
   return (
-    <FormDialog
-      title={`Absence of ${person}`}
-      isReady
-      onSubmit={() => runAction(save)}
-      onClose={onClose}
-      error={error}
-      footer={
-        <div class="actions">
-          <button class="button primary" type="submit">
-            Save
-          </button>
-          <Button label="Cancel" onClick={onClose} />
-        </div>
-      }
-    >
+    <FormDialog title={`Absence of ${person}`} onSubmit={save} onClose={onClose}>
       <p class="muted">
         No schedule pages {person} meanwhile, unless everybody is away. Times are in {zone.name}.
       </p>
@@ -68,7 +53,6 @@ export function CoverDialog(props: { absence: string; person: string; overview: 
   const { value, error: loadError } = useFetchOnce<Responses['listOpenShifts']>(buildPath('oncall', 'absences', absence, 'shifts'))
   const [chosen, setChosen] = useState<string>()
   const [tells, setTells] = useState(true)
-  const [runAction, error] = useAction()
   const shifts = value?.shifts ?? []
   const isAway = (id: string) => overview.absences?.some((other) => other.person === id && shifts.some((shift) => overlap(shift, other)))
   const substitutes = overview.people.map(({ id }) => id).filter((id) => id !== person && !isAway(id))
@@ -83,19 +67,11 @@ export function CoverDialog(props: { absence: string; person: string; overview: 
     <FormDialog
       title={`${person} is away`}
       isReady={!!value}
-      onSubmit={() => runAction(save)}
+      onSubmit={save}
       onClose={onClose}
-      error={error ?? loadError}
-      footer={
-        <div class="actions">
-          {canCover && (
-            <button class="button primary" type="submit">
-              Cover {pluralize(shifts.length, 'shift')}
-            </button>
-          )}
-          <Button label="Close" onClick={onClose} />
-        </div>
-      }
+      loadError={loadError}
+      submitLabel={canCover ? `Cover ${pluralize(shifts.length, 'shift')}` : ''}
+      closeLabel="Close"
     >
       <p class="muted">{shifts.length ? 'These shifts are open. Without a cover, the next person is paged.' : 'No shift is left open.'}</p>
       <ul>

@@ -4,8 +4,6 @@ import { useState } from 'preact/hooks'
 import { suggestUserName } from '../account/author'
 import { request } from '../api/client'
 import type { OnCallOverview, Person } from '../api/types'
-import { useAction } from '../api/use_action'
-import { Button } from '../components/button'
 import { FieldError } from '../components/field_errors'
 import { CheckboxField, FormDialog, TextField, useFetchOnce } from '../components/form'
 import { confirmAction } from '../components/prompt'
@@ -46,6 +44,10 @@ export interface ContactRef {
 const findPerson = (people: Person[], name: string): string | undefined =>
   (people.find(({ id }) => id === name) ?? people.find(({ id }) => id.toLowerCase() === name.toLowerCase()))?.id
 
+const sortKeys = (_: string, value: unknown) =>
+  value instanceof Object && !Array.isArray(value) ? Object.fromEntries(Object.entries(value).sort()) : value
+const isSameContact = (a: Contact, b: Contact | undefined): boolean => JSON.stringify(a, sortKeys) === JSON.stringify(b, sortKeys)
+
 /* Returns the options as far as they can be read, since the user may be in the middle of typing them. */
 function readOptionsSoFar(readOptions: () => Options): Options {
   try {
@@ -70,7 +72,6 @@ export function ContactDialog(props: {
   const offersSchedule = !existing && !overview.schedules.length
   const [wantsSchedule, setWantsSchedule] = useState(true)
   const login = useLoginFields(knownId ?? person)
-  const [runAction, error] = useAction()
   const storedPerson = useFetchOnce<PersonDefinition>(existing ? buildPath('oncall', 'people', existing.person) : '')
   const savedContact = existing && storedPerson.value?.contacts[existing.index]
   const destination = useDestination(
@@ -100,10 +101,11 @@ export function ContactDialog(props: {
     return { definition, version }
   }
   // Returns the person with the edited contact replaced or added. Without a contact, it removes the edited one.
-  const replaceContact = ({ definition }: LoadedPerson, ...contact: Contact[]) => ({
-    ...definition,
-    contacts: definition.contacts.toSpliced(existing?.index ?? definition.contacts.length, 1, ...contact)
-  })
+  // An equal contact is not added again, as an unanswered attempt may have added it.
+  const replaceContact = ({ definition }: LoadedPerson, ...contact: Contact[]) => {
+    const index = existing?.index ?? definition.contacts.findIndex((other) => isSameContact(other, contact[0]))
+    return { ...definition, contacts: definition.contacts.toSpliced(index < 0 ? definition.contacts.length : index, 1, ...contact) }
+  }
   const putContact = (loaded: LoadedPerson, ...contact: Contact[]) =>
     requestIfVersion(person, loaded.version, 'POST', '/oncall/people', replaceContact(loaded, ...contact))
   const save = async () => {
@@ -140,20 +142,11 @@ export function ContactDialog(props: {
     <FormDialog
       title={existing ? `Contact ${existing.id}` : knownId ? `New contact of ${knownId}` : 'New person'}
       isReady={destination.wasLoaded}
-      onSubmit={() => runAction(save)}
+      onSubmit={save}
       onClose={onClose}
-      error={error ?? storedPerson.error}
-      footer={
-        <div class="actions">
-          <button class="button primary" type="submit" disabled={!destination.isLoaded}>
-            Save
-          </button>
-          {existing && !!storedPerson.value?.contacts[1] && (
-            <Button label="Delete…" disabled={!destination.isLoaded} onClick={() => runAction(() => remove(existing))} />
-          )}
-          <Button label="Cancel" onClick={onClose} />
-        </div>
-      }
+      loadError={storedPerson.error}
+      canSubmit={destination.isLoaded}
+      otherActions={{ 'Delete…': existing && !!storedPerson.value?.contacts[1] && (() => remove(existing)) }}
     >
       <SourceNotice folder="people" id={knownId ?? ''} />
       {!existing && (

@@ -1,12 +1,10 @@
 /* Says who will be on call when a changed schedule is saved. The server computes it, with overrides and the calendar. */
 
-import { useEffect, useState } from 'preact/hooks'
 import { request } from '../api/client'
 import type { SchedulePreview } from '../api/types'
+import { useLoaded } from '../api/use_loaded'
 import { formatList } from '../lib/format'
 import { type ScheduleDraft, serializeSchedule } from './schedule_draft'
-
-const DEBOUNCE_MS = 250
 
 /* Asks the server who is on call before and after the change. Returns an empty preview on failure; saving reports an invalid draft. */
 export async function fetchPreview(draft: ScheduleDraft): Promise<SchedulePreview> {
@@ -37,23 +35,8 @@ function describeNext({ before, after }: SchedulePreview): string {
 }
 
 /* Returns the preview of a draft, and keeps it up to date. Without a draft it fetches nothing. */
-export function usePreview(draft: ScheduleDraft | undefined): SchedulePreview {
-  const [preview, setPreview] = useState<SchedulePreview>({})
-  const draftJson = JSON.stringify(draft)
-  useEffect(() => {
-    if (!draftJson) return
-    let isLatest = true
-    const timer = setTimeout(async () => {
-      const fetched = await fetchPreview(JSON.parse(draftJson))
-      if (isLatest) setPreview(fetched)
-    }, DEBOUNCE_MS)
-    return () => {
-      isLatest = false
-      clearTimeout(timer)
-    }
-  }, [draftJson])
-  return preview
-}
+export const usePreview = (draft: ScheduleDraft | undefined): SchedulePreview =>
+  useLoaded(draft && (() => fetchPreview(draft)), [draft]).value ?? {}
 
 export function DutyPreview({ preview }: { preview: SchedulePreview }) {
   const dutyChange = describeDutyChange(preview)

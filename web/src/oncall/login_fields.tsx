@@ -3,8 +3,6 @@
 import { useState } from 'preact/hooks'
 import { type ApiError, deleteResource, request } from '../api/client'
 import { currentUser, isAdmin } from '../api/session'
-import { useAction } from '../api/use_action'
-import { Button } from '../components/button'
 import { FieldError } from '../components/field_errors'
 import { CheckboxField, type Choice, FormDialog, SelectField, TextField } from '../components/form'
 import { showMessage } from '../components/toast'
@@ -82,28 +80,13 @@ export function useLoginFields(person: string) {
 /* Gives an existing person a login. */
 export function LoginDialog({ person, onClose }: { person: string; onClose: () => void }) {
   const login = useNewLogin(person)
-  const [runAction, error] = useAction()
   const save = async () => {
     await login.create()
     showMessage(`${person} can sign in.`)
     onClose()
   }
   return (
-    <FormDialog
-      title={`Login of ${person}`}
-      isReady
-      onSubmit={() => runAction(save)}
-      onClose={onClose}
-      error={error}
-      footer={
-        <div class="actions">
-          <button class="button primary" type="submit">
-            Save
-          </button>
-          <Button label="Cancel" onClick={onClose} />
-        </div>
-      }
-    >
+    <FormDialog title={`Login of ${person}`} onSubmit={save} onClose={onClose}>
       {login.fields}
     </FormDialog>
   )

@@ -56,7 +56,8 @@ function OverrideForm({ schedule, people, zone }: { schedule: Schedule; people: 
       <div class="field-row stacked">
         <label>
           Person{' '}
-          <select class="field" name="person">
+          <select class="field" name="person" required>
+            <option value="">Choose…</option>
             {people.map((p) => (
               <option key={p}>{p}</option>
             ))}

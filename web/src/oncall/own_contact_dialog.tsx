@@ -2,8 +2,6 @@
 
 import { useState } from 'preact/hooks'
 import type { Item, Responses } from '../api/types'
-import { useAction } from '../api/use_action'
-import { Button } from '../components/button'
 import { FormDialog, SelectField, TextField } from '../components/form'
 import { confirmAction } from '../components/prompt'
 import { showMessage } from '../components/toast'
@@ -19,7 +17,6 @@ export const MEDIUM_NAMES: Record<Medium, string> = { sms: 'SMS', call: 'Phone c
 export function OwnContactDialog({ own, index, onClose }: { own: OwnContacts; index: number | undefined; onClose: () => void }) {
   const saved = index === undefined ? undefined : own.contacts?.[index]
   const [draft, setDraft] = useState({ medium: saved?.medium ?? 'sms', to: saved?.to ?? '', after: saved?.after ?? '' })
-  const [runAction, error] = useAction()
   const isMail = draft.medium === 'mail'
   const send = (method: string, body?: unknown) =>
     requestIfVersion('your contacts', own.version, method, OWN_CONTACTS_PATH + (index === undefined ? '' : `/${index + 1}`), body)
@@ -37,19 +34,9 @@ export function OwnContactDialog({ own, index, onClose }: { own: OwnContacts; in
   return (
     <FormDialog
       title={saved ? 'Your contact' : 'New contact'}
-      isReady
-      onSubmit={() => runAction(save)}
+      onSubmit={save}
       onClose={onClose}
-      error={error}
-      footer={
-        <div class="actions">
-          <button class="button primary" type="submit">
-            Save
-          </button>
-          {saved && !!own.contacts?.[1] && <Button label="Delete…" onClick={() => runAction(remove)} />}
-          <Button label="Cancel" onClick={onClose} />
-        </div>
-      }
+      otherActions={{ 'Delete…': saved && !!own.contacts?.[1] && remove }}
     >
       <FileWarning noun="person" file={own.file} />
       <div class="field-row">

@@ -4,11 +4,7 @@ import { useState } from 'preact/hooks'
 import { ignoreNotFound, request } from '../api/client'
 import { isAdmin } from '../api/session'
 import type { Schemas } from '../api/types'
-import { useAction } from '../api/use_action'
-import { ErrorBanner } from '../components/banners'
-import { Button } from '../components/button'
-import { Dialog } from '../components/dialog'
-import { type Choice, SelectField, useFetchOnce } from '../components/form'
+import { type Choice, FormDialog, SelectField, useFetchOnce } from '../components/form'
 import { showMessage } from '../components/toast'
 import { changeReceiversAndCleanUp } from '../handlers/service_settings'
 import { buildPath } from '../lib/router'
@@ -40,7 +36,6 @@ export function RemovalDialog({ person, others, onClose }: { person: string; oth
   const path = buildPath('oncall', 'removals', person)
   const { value: removal, error: loadError } = useFetchOnce<Schemas['Removal']>(path)
   const [successor, setSuccessor] = useState('')
-  const [runAction, error] = useAction()
   const needsSuccessor = !!removal?.['needs-successor']
   const lacksRight = !!removal?.['needs-admin'] && !isAdmin()
   const remove = async () => {
@@ -50,46 +45,38 @@ export function RemovalDialog({ person, others, onClose }: { person: string; oth
   }
   if (!removal && !loadError) return null
   return (
-    <Dialog label={`Delete ${person}`} onClose={onClose} wide>
-      <form
-        class="padded prompt form-fields"
-        onSubmit={(event) => {
-          event.preventDefault()
-          runAction(remove)
-        }}
-      >
-        <b>Delete {person}</b>
-        <p class="muted">The contacts of this person are deleted too, and the links in their messages end.</p>
-        {(removal ? listEffects(removal) : []).map(([heading, lines]) => (
-          <div key={heading}>
-            <b>{heading}</b>
-            <ul>
-              {lines.map((line, i) => (
-                <li key={i}>{line}</li>
-              ))}
-            </ul>
-          </div>
-        ))}
-        {others.length > 0 && (
-          <SelectField
-            name="successor"
-            label="Successor"
-            help={`Also gets what senders address to ${person} from now on.`}
-            value={successor}
-            choices={[['', needsSuccessor ? 'Choose a person…' : 'Nobody'], ...others.map((id): Choice => [id, id])]}
-            onChange={setSuccessor}
-          />
-        )}
-        {needsSuccessor && !others.length && <p class="error-text">Add a successor first, or delete what is listed above.</p>}
-        {lacksRight && <p class="error-text">{person} has a login or tokens, which only an admin can end.</p>}
-        <ErrorBanner error={error ?? loadError} />
-        <div class="actions">
-          <button class="button primary" type="submit" disabled={!removal || lacksRight || (needsSuccessor && !successor)}>
-            Delete {person}
-          </button>
-          <Button label="Cancel" onClick={onClose} />
+    <FormDialog
+      title={`Delete ${person}`}
+      isReady={!!removal}
+      loadError={loadError}
+      canSubmit={!lacksRight && (!needsSuccessor || !!successor)}
+      submitLabel={`Delete ${person}`}
+      onSubmit={remove}
+      onClose={onClose}
+    >
+      <p class="muted">The contacts of this person are deleted too, and the links in their messages end.</p>
+      {(removal ? listEffects(removal) : []).map(([heading, lines]) => (
+        <div key={heading}>
+          <b>{heading}</b>
+          <ul>
+            {lines.map((line, i) => (
+              <li key={i}>{line}</li>
+            ))}
+          </ul>
         </div>
-      </form>
-    </Dialog>
+      ))}
+      {others.length > 0 && (
+        <SelectField
+          name="successor"
+          label="Successor"
+          help={`Also gets what senders address to ${person} from now on.`}
+          value={successor}
+          choices={[['', needsSuccessor ? 'Choose a person…' : 'Nobody'], ...others.map((id): Choice => [id, id])]}
+          onChange={setSuccessor}
+        />
+      )}
+      {needsSuccessor && !others.length && <p class="error-text">Add a successor first, or delete what is listed above.</p>}
+      {lacksRight && <p class="error-text">{person} has a login or tokens, which only an admin can end.</p>}
+    </FormDialog>
   )
 }

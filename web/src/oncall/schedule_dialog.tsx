@@ -4,7 +4,6 @@ import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { deleteResource, request } from '../api/client'
 import type { OnCallOverview, Responses, Schedule } from '../api/types'
-import { useAction } from '../api/use_action'
 import { Button } from '../components/button'
 import { FieldError, getFieldName } from '../components/field_errors'
 import { CheckboxField, type Choice, FormDialog, PresetField, SelectField, TextField } from '../components/form'
@@ -152,7 +151,6 @@ export function ScheduleDialog({
   const storedPath = buildPath('oncall', 'schedules', existing?.id ?? '')
   const stored = useStoredDefinition<ScheduleDraft>('schedules', existing?.id ?? '', storedPath)
   const [editedValues, setEditedValues] = useState<ScheduleDraft>({})
-  const [runAction, error] = useAction()
   const people = overview.people.map((person) => person.id).sort()
   const zone = createTimeZone(joinTexts(editedValues.zone ?? existing?.zone ?? getBrowserZone()))
   // The first schedule begins with everybody, and so does any schedule while there is only one person.
@@ -206,19 +204,11 @@ export function ScheduleDialog({
     <FormDialog
       title={existing ? `Schedule ${id}` : 'New schedule'}
       isReady={isReady}
-      onSubmit={() => runAction(save)}
+      onSubmit={save}
       onClose={onClose}
-      error={error ?? stored.error}
-      footer={
-        <div class="actions">
-          {existing && isReady && <DutyPreview preview={preview} />}
-          <button class="button primary" type="submit" disabled={!isReady}>
-            Save
-          </button>
-          {existing && <Button label="Delete…" disabled={!isReady} onClick={() => runAction(() => remove(existing))} />}
-          <Button label="Cancel" onClick={onClose} />
-        </div>
-      }
+      loadError={stored.error}
+      note={existing && isReady && <DutyPreview preview={preview} />}
+      otherActions={{ 'Delete…': existing && (() => remove(existing)) }}
     >
       <SourceNotice folder="schedules" id={existing?.id ?? ''} />
       <div class="field-row">

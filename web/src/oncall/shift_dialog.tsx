@@ -4,7 +4,6 @@ import { useState } from 'preact/hooks'
 import { deleteResource, ignoreNotFound, request } from '../api/client'
 import { currentUser } from '../api/session'
 import type { Responses, Schemas, Shift } from '../api/types'
-import { useAction } from '../api/use_action'
 import { refetch } from '../api/use_response'
 import { Button } from '../components/button'
 import { CheckboxField, type Choice, FormDialog, LabelledControl, SelectField, useFetchOnce } from '../components/form'
@@ -110,7 +109,6 @@ export function ShiftDialog(props: { schedule: string; zone: TimeZone; clicked: 
     {}
   )
   const [tells, setTells] = useState(true)
-  const [runAction, error] = useAction()
   const update = (changes: typeof draft) => setDraft({ ...draft, ...changes })
 
   const holder = shift.people.length === 1 ? shift.people[0] : undefined
@@ -145,17 +143,11 @@ export function ShiftDialog(props: { schedule: string; zone: TimeZone; clicked: 
             : 'Nobody is on call'
       }
       isReady={!!loadedShift}
-      onSubmit={() => runAction(save)}
+      onSubmit={save}
       onClose={onClose}
-      error={error ?? loadError}
-      footer={
-        <div class="actions">
-          <button class="button primary" type="submit" disabled={!loadedShift || !person}>
-            {draft.isSwap ? 'Swap the shifts' : 'Cover the shift'}
-          </button>
-          <Button label="Cancel" onClick={onClose} />
-        </div>
-      }
+      loadError={loadError}
+      canSubmit={!!person}
+      submitLabel={draft.isSwap ? 'Swap the shifts' : 'Cover the shift'}
     >
       <p class="muted">
         {schedule}, from {describeRange(shift, zone)}, times in {zone.name}

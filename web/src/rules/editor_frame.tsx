@@ -51,6 +51,10 @@ export function EditorFrame({
   const lacksHandler = !!id && !isChanged && !!review.newHandler // Somebody has deleted it, or a rule file has set the label.
   const backUrl = id ? buildPath('rules', id) : '/new'
   const cancel = () => navigate(backUrl)
+  const openVersions = () => {
+    draft.park()
+    navigate(buildPath('rules', id, 'versions'))
+  }
   useTitle(id ? `Edit ${id}` : 'New rule')
   useShortcuts({ Escape: () => (isReviewing ? setReviewing(false) : isChanged || cancel()) })
   const saveButton = (
@@ -88,7 +92,7 @@ export function EditorFrame({
             </span>
           )}
         </div>
-        {id && <Button label="Versions" onClick={() => navigate(`${buildPath('rules', id)}/versions`)} />}
+        {id && <Button label="Versions" onClick={openVersions} />}
         {mayChange() && <span class="wide-only">{saveButton}</span>}
       </div>
       <ErrorBanner error={error} />

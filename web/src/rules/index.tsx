@@ -4,7 +4,7 @@ import { EditRuleScreen } from './edit_rule_screen'
 import { NewRuleScreen } from './new_rule_screen'
 import { VersionsScreen } from './versions/versions_screen'
 
-export { SavedRuleValues } from './promql/present_values'
+export { readCondition, SavedRuleValues } from './promql/present_values'
 
 export function RuleRoutes({ id, screen }: { id: string; screen: string }) {
   if (screen === 'new') return <NewRuleScreen />

@@ -127,7 +127,8 @@ export function ReviewPane({
     if (!(await confirmPageEffects({ tasks: { [id]: definition }, ...proposeHandler(newHandler) }))) return
     // The rules are compared, because the numbers of versions begin anew if somebody deletes the rule and makes it again.
     const present = await loadLatestVersion(id)
-    if (!isSameRule(present, base)) return setConflictingVersion(present)
+    // An unanswered attempt may have saved this very rule.
+    if (!isSameRule(present, base) && !isSameRule(present, rule)) return setConflictingVersion(present)
     if (newHandler) await createHandler(newHandler)
     try {
       await request('PATCH', buildPath('tasks', id), { ...definition, ...author, note, 'if-version': present.version, reload: true })
@@ -136,7 +137,7 @@ export function ReviewPane({
       return setConflictingVersion(await loadLatestVersion(id))
     }
     const undo = { 'restore-version': present.version, 'if-version': present.version + 1, reload: true, note: 'undone', ...author }
-    showMessage(`${id} is saved.`, isSameRule(rule, base) ? undefined : () => request('PATCH', buildPath('tasks', id), undo))
+    showMessage(`${id} is saved.`, isSameRule(rule, present) ? undefined : () => request('PATCH', buildPath('tasks', id), undo))
     setTimeout(() => warnIfOverwritten(id, author.by ?? currentUser.value?.name ?? '', note).catch(() => {}), 1500)
     navigate(buildPath('rules', id))
   }

@@ -27,6 +27,9 @@ interface Draft extends Rule {
   version: number // The draft is based on this version, which is 0 for a new rule.
 }
 
+/* The drafts, by the IDs of their rules, that the user has left only to look at another screen. */
+const parkedDrafts = new Map<string, Draft>()
+
 async function transformBytes(bytes: BufferSource, stream: CompressionStream | DecompressionStream): Promise<Uint8Array> {
   return new Uint8Array(await new Response(new Blob([bytes]).stream().pipeThrough(stream)).arrayBuffer())
 }
@@ -108,7 +111,8 @@ export function useDraft(source: RuleSource) {
   const [externalEditCount, setExternalEditCount] = useState(0) // This counts the changes that were made outside the text editor.
   useEffect(() => {
     const load = async () => {
-      const draft = await readDraft()
+      const draft = parkedDrafts.get(id) ?? (await readDraft())
+      parkedDrafts.delete(id)
       const version = id ? await loadVersion(id, draft?.version) : undefined
       const start = version ? { base: version, rule: version } : await createInitialRule(source)
       setBase(start.base)
@@ -139,6 +143,8 @@ export function useDraft(source: RuleSource) {
     setBase,
     naming,
     changeNaming: (changes: Naming) => setNaming((old) => ({ ...old, ...changes })),
+    /* Keeps the changes until the rule is edited again. */
+    park: () => isChanged && parkedDrafts.set(id, { ...rule, version: base.version }),
     /* The text editor calls this when the user types. */
     setScript: (script: string) => setRule((rule) => rule && { ...rule, script }),
     /* Fields and forms call this. The text editor then takes over the new script. */

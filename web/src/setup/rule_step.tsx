@@ -2,6 +2,7 @@
 
 import type { TaskList, TaskRow } from '../api/types'
 import { useResponse } from '../api/use_response'
+import { useHints } from '../components/hints'
 import { useWarnings, Warnings } from '../components/validation'
 import { useReceivers } from '../handlers/receivers'
 import { buildPath } from '../lib/router'
@@ -16,7 +17,8 @@ interface PrometheusRules {
 
 const hasReceivedPoints = (task: TaskRow): boolean => task.executing && !!task.activity?.points && !task.trouble?.['cannot-alert']
 
-/* A rule in PromQL receives no points while all is well. It counts as working once the store has answered its query. */
+/* A rule in PromQL receives no points while all is well. It counts as working once the store has answered its query, and has
+ * series for its selectors. */
 function useHasQueriedStore(task: TaskRow | undefined): boolean {
   const path = task?.type === 'batch' ? `${PROMETHEUS_RULES_PATH}?${new URLSearchParams({ task: task.id })}` : ''
   return useResponse<PrometheusRules>(path, '', POLL_MS).value?.data.groups[0]?.rules[0]?.health === 'ok'
@@ -27,13 +29,15 @@ export function useFirstRule() {
   const list = useResponse<TaskList>('/activity?limit=20&look=1', 'members', POLL_MS).value
   const enabled = list?.tasks.filter((task) => task.status === 'enabled') ?? []
   const task = enabled.find(hasReceivedPoints) ?? enabled[0]
-  const hasEvaluatedData = useHasQueriedStore(task) || (!!task && hasReceivedPoints(task))
+  const hints = useHints(task?.type === 'batch' ? 'task' : undefined, task?.id)
+  const unfedSelectors = hints?.filter(({ check }) => check === 'no-series') ?? []
+  const hasEvaluatedData = (useHasQueriedStore(task) && !!hints && !unfedSelectors.length) || (!!task && hasReceivedPoints(task))
   const findings = useWarnings(task && { tasks: { [task.id]: null } }, useReceivers().length).filter(({ check }) =>
     ['no-handler', 'disabled', 'unknown-name'].includes(check)
   )
-  const isBroken = findings.length > 0 || !!task?.trouble?.['cannot-alert']
+  const isBroken = findings.length > 0 || unfedSelectors.length > 0 || !!task?.trouble?.['cannot-alert']
   const progress: Progress = !task ? 'todo' : isBroken ? 'failed' : hasEvaluatedData ? 'done' : 'ready'
-  return { progress, task, findings, hasEvaluatedData, hasNoRule: list?.all === 0 }
+  return { progress, task, findings, unfedSelectors, hasEvaluatedData, hasNoRule: list?.all === 0 }
 }
 
 /* `diskForm` is the form that offers a rule for a full disk on the user's data, or ''. */
@@ -53,7 +57,7 @@ export function RuleStep({ rule, diskForm, isCurrent }: { rule: ReturnType<typeo
             'waits for its first data.'
           )}
         </p>
-        <Warnings findings={rule.findings} />
+        <Warnings findings={[...rule.unfedSelectors, ...rule.findings]} />
         {rule.findings.length > 0 && <a href={`${buildPath('rules', task.id, 'edit')}?from=setup`}>Choose whom it notifies</a>}
       </>
     )

@@ -21,14 +21,17 @@ import type { PersonOnCall } from './person_step'
 import { type Progress, ProgressMark } from './step'
 
 const POLL_MS = 4000
-const FILTER = { filter: `${TEST_PAGE_LABEL}=true`, limit: '1' }
+const FILTER = { filter: `${TEST_PAGE_LABEL}=true`, limit: '20' }
 
-/* Finds the open test page, or else the latest one that has ended. */
+/* Finds the open test page, or else the latest one that was acknowledged. */
 export function useTestPage() {
   const openPath = `/alerts/events?${new URLSearchParams({ ...FILTER, state: 'free,taken,silenced' })}`
   const open = useResponse<AlertList>(openPath, 'alerts silences', POLL_MS).value?.events[0]
-  const past = useResponse<AlertHistory>(`/alerts/history?${new URLSearchParams({ ...FILTER, from: OLDEST })}`, 'alerts', 15_000).value
-    ?.changes[0]
+  const past = useResponse<AlertHistory>(
+    `/alerts/history?${new URLSearchParams({ ...FILTER, from: OLDEST })}`,
+    'alerts',
+    15_000
+  ).value?.changes.find((change) => change.by)
   const alert = open ?? past
   const deliveries = useRecentDeliveries(alert && { event: alert.id })
   const accepted = deliveries.findLast(isFinalSuccess)

@@ -1,7 +1,7 @@
 /* The screen "Silences": the current and future silences, which can be extended or ended. */
 
 import { useRef, useState } from 'preact/hooks'
-import { deleteResource, request } from '../api/client'
+import { ApiError, deleteResource, request } from '../api/client'
 import { mayRespond } from '../api/session'
 import type { Silence, SilenceList } from '../api/types'
 import { getUnanswered, keepUntilAnswered } from '../api/unanswered'
@@ -19,8 +19,40 @@ import { navigate, route } from '../lib/router'
 import { describeSilence } from './conditions'
 import { describePeriod } from './period'
 
-/* Returns a listed silence without what the list adds to it, which the server refuses in a definition. */
-const getDefinition = ({ hits, state, terms, 'alert-names': names, ...definition }: Silence): Silence => definition
+/* Returns the silence as the server has it now, or undefined. A silence has no version, so the console compares it before a change. */
+const fetchSilence = async (id: string): Promise<Silence | undefined> =>
+  (await request<SilenceList>('GET', '/alerts/silences')).silences.find((silence) => silence.id === id)
+
+/* Stores the silence with the changes. Throws unless the server's has the `expected` end, or with null is deleted. */
+async function replaceSilence(silence: Silence, expected: number | null, changes: Partial<Silence> = {}): Promise<unknown> {
+  const present = await fetchSilence(silence.id)
+  const replacement = { ...(present ?? silence), ...changes }
+  const end = present ? Date.parse(present.expires ?? '') : null
+  // An unanswered attempt may have moved the end already.
+  if (end !== expected && end !== Date.parse(changes.expires ?? ''))
+    throw new ApiError(409, `Somebody has ${present ? 'changed' : 'ended'} this silence meanwhile.`)
+  return request('POST', '/alerts/silences', replacement)
+}
+
+async function extendSilence(silence: Silence): Promise<void> {
+  const { id, expires = '' } = silence
+  const from = Math.max(now(), Date.parse(expires))
+  // The repetition of an unanswered attempt asks for the same end.
+  const asked = Number(getUnanswered(`extend ${id}`))
+  const end = asked >= from && asked < from + 2 * HOUR ? asked : from + 2 * HOUR
+  const changes = { expires: new Date(end).toISOString() }
+  await keepUntilAnswered(`extend ${id}`, String(end), () => replaceSilence(silence, Date.parse(expires), changes))
+  showMessage(
+    `The silence now lasts ${describePeriod(changes)}.`,
+    end > Date.parse(expires) ? () => replaceSilence(silence, end, { expires }) : undefined
+  )
+}
+
+async function endSilence(silence: Silence): Promise<void> {
+  const ended = await fetchSilence(silence.id)
+  await deleteResource(`/alerts/silences/${silence.id}`)
+  showMessage(`The silence for ${describeSilence(silence)} has ended.`, ended && (() => replaceSilence(ended, null)))
+}
 
 export function SilencesScreen() {
   const filter = route.use().query.get('filter') ?? ''
@@ -31,19 +63,6 @@ export function SilencesScreen() {
   lastList.current = response.value ?? lastList.current
   const { silences: listedSilences = [], total = 0, hits = 0, 'acknowledged-hits': acknowledged = 0 } = lastList.current ?? {}
   useTitle('Silences')
-  const extendSilence = (silence: Silence) => {
-    const from = Math.max(now(), Date.parse(silence.expires ?? ''))
-    // An unanswered attempt may have moved the end already, so its repetition asks for the same end.
-    const name = `extend ${silence.id}`
-    const asked = Number(getUnanswered(name))
-    const end = asked >= from && asked < from + 2 * HOUR ? asked : from + 2 * HOUR
-    const extended = { ...getDefinition(silence), expires: new Date(end).toISOString() }
-    return keepUntilAnswered(name, String(end), () => request('POST', '/alerts/silences', extended))
-  }
-  const endSilence = async (silence: Silence) => {
-    await deleteResource(`/alerts/silences/${silence.id}`)
-    showMessage(`The silence for ${describeSilence(silence)} has ended.`, () => request('POST', '/alerts/silences', getDefinition(silence)))
-  }
   return (
     <main>
       <div class="screen-header">

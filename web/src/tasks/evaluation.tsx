@@ -1,9 +1,11 @@
 /* Explains why an alert did or did not fire at a given time: in one sentence, in a plot, and in a table of its conditions. */
 
+import { useId } from 'preact/hooks'
 import type { Evaluation } from '../api/types'
 import { Plot } from '../charts/plot'
 import { LevelIcon } from '../components/level_icon'
 import { formatLevel, formatNumber, formatTime } from '../lib/format'
+import { escapeRegex } from '../lib/regex'
 import { navigate, withQuery } from '../lib/router'
 
 /* Formats a time for <input type="datetime-local">, with seconds. */
@@ -12,6 +14,8 @@ const toDateTimeInput = (time: string): string => {
   return new Date(+at - at.getTimezoneOffset() * 60_000).toISOString().slice(0, 19)
 }
 
+export const updateQuery = (changes: Record<string, string>): void => navigate(withQuery(changes), { replace: true })
+
 export const formatValue = (value: unknown): string => (typeof value === 'number' ? formatNumber(value) : String(value))
 
 const LEVEL_SUBJECTS = { CRITICAL: 'Critical', WARNING: 'A warning', INFO: 'A notice' }
@@ -19,31 +23,47 @@ const LEVEL_SUBJECTS = { CRITICAL: 'Critical', WARNING: 'A warning', INFO: 'A no
 /* Rounds the numbers in the server's sentence, and returns a text such as "used was 84. A warning needs more than 85." */
 export const describeEvaluation = (evaluation: Evaluation): string =>
   evaluation.sentence
-    ? `${evaluation.sentence.replace(/(?<=was |than |least |most )-?\d+\.\d+(?=$| for )|(?<=was )-?\d+\.\d+/g, (n) => formatNumber(Number(n))).replace(/: (CRITICAL|WARNING|INFO) needs/, (_, l: 'INFO') => `. ${LEVEL_SUBJECTS[l]} needs`)}.`
+    ? `${evaluation.sentence
+        .replace(/^emitted was/, 'The number of points was')
+        .replace(/(?<=was |than |least |most )-?\d+\.\d+(?=$| for )|(?<=was )-?\d+\.\d+/g, (n) => formatNumber(Number(n)))
+        .replace(/: (CRITICAL|WARNING|INFO) needs/, (_, l: 'INFO') => `. ${LEVEL_SUBJECTS[l]} needs`)}.`
     : `${formatLevel(evaluation.level ?? 'OK')}: its conditions compare no numbers.`
 
-export function AlertAndTimeForm({ evaluation }: { evaluation: Evaluation }) {
-  const updateQuery = (changes: Record<string, string>) => navigate(withQuery(changes), { replace: true })
+/* Returns the first ID that has the text as a whole name, so that web2 does not find web20. With `acceptsPart`, a part will do otherwise. */
+export function findEvent(events: string[], text: string, acceptsPart: boolean): string | undefined {
+  const wholeName = new RegExp(`(?<![\\w.-])${escapeRegex(text)}(?![\\w-])`, 'i')
+  return events.find((id) => wholeName.test(id)) ?? events.find((id) => acceptsPart && id.toLowerCase().includes(text.toLowerCase()))
+}
+
+/* The field for the parameter `why`, which suggests the `events`. */
+export function AlertField({ label, event, events = [] }: { label: string; event: string; events?: string[] | undefined }) {
+  const listId = useId()
   return (
-    <form class="prompt" onSubmit={(event) => event.preventDefault()}>
-      <label>
-        Why did{' '}
-        <input
-          class="field"
-          aria-label="Alert"
-          list="events"
-          defaultValue={evaluation.event}
-          key={evaluation.event}
-          size={Math.max(8, Math.min(40, evaluation.event.length))}
-          onFocus={(event) => event.currentTarget.select()}
-          onChange={(event) => updateQuery({ why: event.currentTarget.value })}
-        />
-      </label>
-      <datalist id="events">
-        {evaluation.events?.map((event) => (
-          <option key={event} value={event} />
+    <label>
+      {label}{' '}
+      <input
+        class="field"
+        aria-label="Alert"
+        list={listId}
+        defaultValue={event}
+        key={event}
+        size={Math.max(8, Math.min(40, event.length))}
+        onFocus={({ currentTarget }) => currentTarget.select()}
+        onChange={({ currentTarget }) => updateQuery({ why: currentTarget.value })}
+      />
+      <datalist id={listId}>
+        {events.map((id) => (
+          <option key={id} value={id} />
         ))}
       </datalist>
+    </label>
+  )
+}
+
+export function AlertAndTimeForm({ evaluation }: { evaluation: Evaluation }) {
+  return (
+    <form class="prompt" onSubmit={(event) => event.preventDefault()}>
+      <AlertField label="Why did" event={evaluation.event} events={evaluation.events} />
       <label>
         {(evaluation.level ?? 'OK') === 'OK' && 'not '}alert at{' '}
         <input
@@ -122,7 +142,7 @@ export function EvaluationDetails({ evaluation, error }: { evaluation: Evaluatio
         <Plot
           evaluation={evaluation}
           height={300}
-          onPickTime={(at) => navigate(withQuery({ why: evaluation.event, at: new Date(at).toISOString() }), { replace: true })}
+          onPickTime={(at) => updateQuery({ why: evaluation.event, at: new Date(at).toISOString() })}
         />
       </div>
       <ConditionsTable evaluation={evaluation} />

@@ -1,12 +1,17 @@
 /* The alerting rules of a task that queries Prometheus: expression, curve, pending alerts and the latest error. */
 
 import { useEffect, useState } from 'preact/hooks'
-import { type ApiError, request } from '../api/client'
+import { request } from '../api/client'
+import { mayChange } from '../api/session'
 import type { Evaluation } from '../api/types'
+import { useLoaded } from '../api/use_loaded'
 import { useResponse } from '../api/use_response'
 import { Plot } from '../charts/plot'
 import { ErrorBanner } from '../components/banners'
-import { formatDuration, formatNumber, formatTime, now } from '../lib/format'
+import { formatDuration, formatNumber, formatTime, HOUR, now } from '../lib/format'
+import { route } from '../lib/router'
+import type { RuleCondition } from '../rules/promql/present_values'
+import { AlertField, findEvent, updateQuery } from './evaluation'
 
 /* These responses have the forms of Prometheus' API. */
 type Labels = Record<string, string>
@@ -21,6 +26,7 @@ interface Series {
   metric: Labels
   values?: [number, string][]
 }
+type QueryResponse = { data: { result: Series[] } }
 interface RangeResult {
   times: number[] // The times are in seconds.
   series: Series[]
@@ -36,12 +42,15 @@ const formatLabels = ({ __name__ = '', alertname: _, ...labels }: Labels): strin
     .map(([name, value]) => `${name}=${JSON.stringify(value)}`)
     .join(', ')}}`
 
-async function fetchRange(task: string, hours: number): Promise<RangeResult> {
+/* Returns the values that the rule compares with its limit, or else only those that have alerted. */
+async function fetchRange(task: string, hours: number, condition: RuleCondition | undefined): Promise<RangeResult> {
   const step = (hours * 3600) / STEPS
   const end = Math.floor(now() / 1000)
   const start = end - STEPS * step
   const query = new URLSearchParams({ task, start: `${start}`, end: `${end}`, step: `${step}` })
-  const { data } = await request<{ data: { result: Series[] } }>('GET', `${PROMETHEUS_API}/query_range?${query}`)
+  const { data } = await (condition?.operator
+    ? request<QueryResponse>('POST', '/promql/query', { store: condition.store, expr: condition.query, start, end, step })
+    : request<QueryResponse>('GET', `${PROMETHEUS_API}/query_range?${query}`))
   return { times: Array.from({ length: STEPS + 1 }, (_, i) => start + i * step), series: data.result }
 }
 
@@ -54,53 +63,49 @@ function toEvaluation(times: number[], series: Series): Evaluation {
   return { series: { field: 'value', times: times.map((t) => t * 1000), values } } as Evaluation
 }
 
-function ExpressionPlot({ task }: { task: string }) {
+/* Says what a series was at `time`, which is in milliseconds, and what the rule needs. */
+function describeSample({ series }: Evaluation, time: number, rule: PrometheusRule, condition: RuleCondition | undefined): string {
+  const index = series?.times.findLastIndex((t) => t <= time) ?? -1
+  const [value, at] = [series?.values[index], formatTime(series?.times[index] ?? time, { withSeconds: true })]
+  const fact = typeof value === 'number' ? `At ${at} the value was ${formatNumber(value)}.` : `At ${at} there was no value.`
+  const wait = rule.duration ? ` for ${formatDuration(rule.duration * 1000)}` : ''
+  return `${fact} An alert needs ${condition?.operator ? `a value ${condition.operator} ${condition.limit}` : 'any value'}${wait}.`
+}
+
+/* Answers "Why did…" for one series, which the parameter `why` names by its labels or by one of their values, such as a host. */
+function ExpressionPlot({ task, rule, condition }: { task: string; rule: PrometheusRule; condition: RuleCondition | undefined }) {
   const [hours, setHours] = useState(1)
-  const [chosenSeries, setChosenSeries] = useState('')
-  const [{ range, error }, setResult] = useState<{ range?: RangeResult; error?: ApiError }>({})
-  useEffect(() => {
-    let isCurrent = true
-    const update = () =>
-      fetchRange(task, hours).then(
-        (range) => isCurrent && setResult({ range }),
-        (error: ApiError) => isCurrent && setResult({ error })
-      )
-    update()
-    const timer = setInterval(() => document.hidden || update(), (hours * 3_600_000) / STEPS)
-    return () => {
-      isCurrent = false
-      clearInterval(timer)
-    }
-  }, [task, hours])
+  const { query } = route.use()
+  const currentStep = Math.floor((Date.now() * STEPS) / (hours * HOUR))
+  const { value: range, error } = useLoaded(() => fetchRange(task, hours, condition), [task, hours, condition, currentStep], 0)
   const names = range?.series.map((s) => formatLabels(s.metric)) ?? []
-  const index = Math.max(0, names.indexOf(chosenSeries))
-  const series = range?.series[index]
-  const evaluation = range && series && toEvaluation(range.times, series)
+  const wanted = query.get('why') ?? query.get('about') ?? ''
+  const hasAllLabels = ({ metric: { __name__, ...labels } }: Series) =>
+    Object.entries(labels).every(([name, value]) => wanted.includes(`${name}=${JSON.stringify(value)}`))
+  const name = wanted ? findEvent(names, wanted, false) : names[0]
+  const series = range?.series[names.indexOf(name ?? '')] ?? range?.series.find(hasAllLabels)
+  const limits = condition?.operator ? [{ level: 'CRITICAL', op: condition.operator, value: Number(condition.limit) }] : []
+  const evaluation = range && series && ({ ...toEvaluation(range.times, series), limits } as Evaluation)
   return (
     <>
-      <p>
+      <p class="prompt">
+        <AlertField label="Why did, or did not," event={wanted || name || ''} events={names} />
         <select class="field" aria-label="Range" value={hours} onChange={(event) => setHours(Number(event.currentTarget.value))}>
           {RANGE_HOURS.map((h) => (
             <option key={h} value={h}>
-              {formatDuration(h * 3_600_000)}
+              alert in the last {formatDuration(h * HOUR)}
             </option>
           ))}
-        </select>{' '}
-        {series && (
-          <select class="field" aria-label="Series" value={names[index]} onChange={(event) => setChosenSeries(event.currentTarget.value)}>
-            {names.map((name) => (
-              <option key={name} value={name}>
-                {name}
-              </option>
-            ))}
-          </select>
-        )}
+        </select>
       </p>
       <ErrorBanner error={error} />
-      {evaluation?.series?.values?.some((v) => v !== null) ? (
-        <Plot evaluation={evaluation} />
+      {evaluation ? (
+        <>
+          <b role="status">{describeSample(evaluation, Date.parse(query.get('at') ?? '') || Infinity, rule, condition)}</b>
+          <Plot evaluation={evaluation} onPickTime={(at) => updateQuery({ at: new Date(at).toISOString() })} />
+        </>
       ) : (
-        range && <p class="muted">The expression returned nothing in this range, so the rule did not alert.</p>
+        range && <p class="muted">The expression returned nothing{wanted && ` for ${wanted}`} in this range, so the rule did not alert.</p>
       )}
     </>
   )
@@ -145,6 +150,7 @@ export function PrometheusRules({ task, script }: { task: string; script: string
   // The parser of PromQL is in the bundle of the editors.
   const [editors, setEditors] = useState<typeof import('../rules')>()
   useEffect(() => void import('../rules').then(setEditors, () => {}), [])
+  const condition = useLoaded(mayChange() ? editors && (() => editors.readCondition(script)) : undefined, [script]).value
   const path = `${PROMETHEUS_API}/rules?${new URLSearchParams({ task })}`
   const { value, error } = useResponse<{ data: { groups: { rules: PrometheusRule[] }[] } }>(path, 'alerts', 5000)
   const rules = value?.data.groups.flatMap((g) => g.rules).filter((r) => r.query)
@@ -163,8 +169,8 @@ export function PrometheusRules({ task, script }: { task: string; script: string
           </h2>
           <pre>{rule.query}</pre>
           {rule.lastError && <p class="error-text">The latest evaluation has failed: {rule.lastError}</p>}
-          {i === 0 && editors && !rule.lastError && <editors.SavedRuleValues script={script} />}
-          {i === 0 && <ExpressionPlot key={task + rule.query} task={task} />}
+          {i === 0 && editors && condition && !rule.lastError && <editors.SavedRuleValues condition={condition} />}
+          {i === 0 && <ExpressionPlot key={task + rule.query} task={task} rule={rule} condition={condition} />}
           <PendingAlerts rule={rule} />
         </section>
       ))}

@@ -16,10 +16,9 @@ import { showMessage } from '../components/toast'
 import { describeLostPages } from '../handlers/page_effects'
 import { copyLink } from '../lib/clipboard'
 import { formatNumber, formatTime, LEVELS, pluralize } from '../lib/format'
-import { escapeRegex } from '../lib/regex'
 import { buildPath, navigate, route, withQuery } from '../lib/router'
 import { useShortcuts } from '../lib/shortcuts'
-import { AlertAndTimeForm, EvaluationDetails } from './evaluation'
+import { AlertAndTimeForm, EvaluationDetails, findEvent } from './evaluation'
 import { FileNotice } from './file_notice'
 import { LevelChanges } from './level_changes'
 import { Pipeline, ResourceUse, useRates } from './pipeline'
@@ -46,12 +45,6 @@ function useSummary(id: string, series: number): string {
     .join(', ')
 }
 
-/* Returns the first ID that has the text as a whole name, so that web2 does not find web20. With `acceptsPart`, a part will do otherwise. */
-function findEvent(events: string[], text: string, acceptsPart: boolean): string | undefined {
-  const wholeName = new RegExp(`(?<![\\w.-])${escapeRegex(text)}(?![\\w-])`, 'i')
-  return events.find((id) => wholeName.test(id)) ?? events.find((id) => acceptsPart && id.toLowerCase().includes(text.toLowerCase()))
-}
-
 export function TaskScreen({ id }: { id: string }) {
   const { query } = route.use()
   const taskResponse = useResponse<Task>(`${buildPath('tasks', id)}?script-format=raw`, '', 15_000)
@@ -65,6 +58,7 @@ export function TaskScreen({ id }: { id: string }) {
   const task = taskResponse.value
   const explanation = response.value
   // A text that is no event ID may be a part of one, such as a host's name. Only the explanation of a known ID lists the others.
+  const isPromql = !!task?.script?.includes('queryProm') // PrometheusRules then answers for the series that have not alerted.
   const wanted = event ? explanation && !explanation.why && event : searchTerm
   const events = useResponse<Explanation>(wanted ? `${buildPath('explain', id)}?event=` : '').value?.why?.events
   const foundEvent = wanted && findEvent(events ?? [], wanted, !event)
@@ -72,7 +66,7 @@ export function TaskScreen({ id }: { id: string }) {
     if (foundEvent) navigate(withQuery({ why: foundEvent, about: '' }), { replace: true })
   }, [foundEvent])
   const evaluation = searchTerm && !event ? undefined : explanation?.why
-  const isEventUnknown = !evaluation && !!explanation && !!(event || searchTerm)
+  const isEventUnknown = !evaluation && !isPromql && !!explanation && !!(event || searchTerm)
   const failingNode = explanation?.nodes.find((node) => node.errors.length)
   const getRate = useRates(explanation?.nodes, response.receivedAt)
   const summary = useSummary(id, Math.max(0, ...(explanation?.nodes.map((node) => node.groups) ?? [])))
@@ -84,6 +78,7 @@ export function TaskScreen({ id }: { id: string }) {
     if (isEnabled && !(await promptForText(`Disable ${id}`, `No member runs it then, and it does not alert. Type its name.${lost}`, id)))
       return
     await request('PATCH', buildPath('tasks', id), { status: isEnabled ? 'disabled' : 'enabled' })
+    showMessage(`${id} is ${isEnabled ? 'disabled' : 'enabled'}.`)
   }
   const remove = async () => {
     const lost = await describeLostPages({ tasks: { [id]: null } })
@@ -148,7 +143,7 @@ export function TaskScreen({ id }: { id: string }) {
               </div>
             )
           )}
-          {isEnabled && task.script?.includes('queryProm') && <PrometheusRules task={id} script={task.script} />}
+          {isEnabled && isPromql && <PrometheusRules task={id} script={task.script ?? ''} />}
           <LevelChanges task={id} field={evaluation?.series?.field} />
           {task && (
             <details class="section" open={!evaluation}>

@@ -34,6 +34,8 @@
 #include "alerts/state/escalation/action_records.h"
 #include "api/console/routes.h"
 #include "api/http/idempotency.h"
+#include "history/history.h"
+#include "history/responses.h"
 
 #include <jansson.h>
 
@@ -142,11 +144,13 @@ static void add_target(struct targets *t, const struct kap_listed_alert *a)
     t->open_ns = KAP_MAX(t->open_ns, a->open_ns);
 }
 
-/* Adds the open alerts that `list` names by topic and event ID. Responds with an error and returns false if the list is
- * invalid, or if `must_be_open` is set and one of them is not open. No alert is added in that case. */
-static bool add_named_alerts(struct targets *t, struct kap_listing *listing, const json_t *list, bool must_be_open)
+/* Adds the open alerts that "alerts" in the body names by topic and event ID, with "taken-by" only those that this user
+ * has acknowledged. Responds with an error and returns false if the list is invalid, or if `must_be_open` is set and
+ * one of them is not open. No alert is added in that case. */
+static bool add_named_alerts(struct targets *t, const struct alert_selection *s, const json_t *body, bool must_be_open)
 {
-    const json_t *v;
+    const struct kap_str taken_by = kap_json_get_str(body, "taken-by");
+    const json_t *list = json_object_get(body, "alerts"), *v;
     size_t i;
     if (!json_is_array(list) || json_array_size(list) == 0) {
         kap_reply_error(
@@ -161,7 +165,7 @@ static bool add_named_alerts(struct targets *t, struct kap_listing *listing, con
     json_array_foreach(list, i, v)
     {
         const struct kap_str topic = kap_json_get_str(v, "topic"), id = kap_json_get_str(v, "id");
-        const struct kap_listed_alert *a = kap_listing_find(listing, topic, id);
+        const struct kap_listed_alert *a = kap_listing_find(s->listing, topic, id);
         if (a && !a->ended_ns) {
             open[n++] = a;
         } else if (must_be_open) {
@@ -171,7 +175,8 @@ static bool add_named_alerts(struct targets *t, struct kap_listing *listing, con
         }
     }
     for (i = 0; i < n; i++)
-        add_target(t, open[i]);
+        if (taken_by.n == 0 || kap_str_eq(alert_make_item(s, open[i]).ack_by, taken_by))
+            add_target(t, open[i]);
     return true;
 }
 
@@ -246,11 +251,26 @@ static bool send_end_command_if_raised(const struct targets *t, const struct kap
     return kap_alert_is_raised(a) && send_end_command(t, a);
 }
 
+/* Adds a line to the alert's history that says who has escalated it. */
+static void record_escalation(const struct targets *t, const struct kap_listed_alert *a)
+{
+    const struct kap_str by = t->by.n ? t->by : KAP_STR("a user");
+    json_auto_t *entries = json_array();
+    kap_listed_alert_add_to_silence(a, (struct kap_silence_alert){ .notifies = true, .handed_by = by }, entries);
+    json_auto_t *response = json_pack("{s:s, s:s, s:s, s:s%, s:O}", "id", KAP_ESCALATION_RESPONSE_ID, "kind", "on-it",
+                                      "until", "ok", "author", by.p, by.n, "alerts", entries);
+    if (!response || !t->api->history)
+        return;
+    kap_json_set_time(response, "created", kap_clock_wall(t->api->clock));
+    KAP_AUTO_FREE char *text = json_dumps(response, JSON_COMPACT);
+    kap_history_add_response(t->api->history, kap_str(text));
+}
+
 /* Sends a command for each escalation of the alert that has a further step. Returns false if none has, unless an
  * earlier attempt of the request has taken that step. */
 static bool send_escalate_command(const struct targets *t, const struct kap_listed_alert *a)
 {
-    bool has_steps = false;
+    bool has_steps = false, is_sent = false;
     for (size_t i = 0; i < a->nescalations; i++) {
         KAP_AUTO_BUF struct kap_buf command = { 0 }, action = { 0 };
         const struct kap_listed_escalation *e = &a->escalations[i];
@@ -264,9 +284,11 @@ static bool send_escalate_command(const struct targets *t, const struct kap_list
         kap_command_escalate(a->id, e, &command);
         kap_command_add_action(kap_buf_str(&action), &command);
         kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
-        has_steps = true;
+        is_sent = true;
     }
-    return has_steps;
+    if (is_sent)
+        record_escalation(t, a);
+    return has_steps || is_sent;
 }
 
 /* Adds the alerts that the request's body names. Responds with an error and returns false if the body is invalid, or if
@@ -305,7 +327,7 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
             if (s.items[i].alert->no_data_ns)
                 add_target(t, s.items[i].alert);
     } else if (!fold.n) {
-        good = add_named_alerts(t, s.listing, json_object_get(body, "alerts"), must_be_open);
+        good = add_named_alerts(t, &s, body, must_be_open);
     }
     alert_select_done(&s);
     if (good && t->nalerts == 0 && t->nchanged) {

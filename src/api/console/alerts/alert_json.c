@@ -129,10 +129,31 @@ static void write_handover(void *ctx, const struct kap_silence *silence, const s
     kap_json_object_end(j);
 }
 
-/* Writes "by": the active acknowledgement of an open alert, or who had acknowledged an alert when it ended. An open
- * alert without one may have a "handover". */
-static void write_acknowledgement(const struct alert_selection *s, const struct alert_item *it, struct kap_json *j)
+/* Appends the person to whom an alert was handed over. */
+static void copy_assignee(void *name, const struct kap_silence *silence, const struct kap_silence_alert *a)
 {
+    kap_buf_add(name, silence->author);
+}
+
+/* Returns whether all of the row's alerts that have the state of the first were handed to the same person, or none. */
+static bool has_one_assignee(const struct alert_selection *s, const struct alert_row *row)
+{
+    KAP_AUTO_BUF struct kap_buf first = { 0 }, other = { 0 };
+    kap_alert_find_handover(s->api, row->items[0].alert, s->now_ns, copy_assignee, &first);
+    for (size_t i = 1; i < row->n && first.n && row->items[i].state == row->items[0].state; i++) {
+        kap_buf_reset(&other);
+        kap_alert_find_handover(s->api, row->items[i].alert, s->now_ns, copy_assignee, &other);
+        if (!kap_str_eq(kap_buf_str(&first), kap_buf_str(&other)))
+            return false;
+    }
+    return true;
+}
+
+/* Writes "by": the active acknowledgement of the row's first alert, or who had acknowledged it when it ended. An open
+ * alert without one may have a "handover", if that applies to the whole row. */
+static void write_acknowledgement(const struct alert_selection *s, const struct alert_row *row, struct kap_json *j)
+{
+    const struct alert_item *it = &row->items[0];
     const struct kap_listed_alert *a = it->alert;
     if (it->state == KAP_ALERT_ACKNOWLEDGED) {
         bool found = false;
@@ -141,7 +162,8 @@ static void write_acknowledgement(const struct alert_selection *s, const struct 
                                           kap_sym_str(i < a->ntopics ? a->topics[i] : a->former_topic), a->id,
                                           &a->timestamps, s->now_ns, write_active_ack, j);
     } else if (it->state != KAP_ALERT_ENDED) {
-        kap_alert_find_handover(s->api, a, s->now_ns, write_handover, j);
+        if (row->n == 1 || has_one_assignee(s, row))
+            kap_alert_find_handover(s->api, a, s->now_ns, write_handover, j);
     } else if (a->by_ns) {
         kap_json_member_object(j, "by");
         kap_json_member_str(j, "name", a->by);
@@ -378,7 +400,7 @@ void alert_begin_row(const struct alert_selection *s, const struct alert_row *ro
         kap_json_member_cstr(j, "origin", a->origin);
     write_optional_time(j, "time", a->time_ns);
     write_notifications(s, a, j);
-    write_acknowledgement(s, it, j);
+    write_acknowledgement(s, row, j);
     write_silenced_by(s, a, j);
     if (a->is_inhibited)
         kap_json_member_bool(j, "inhibited", true);

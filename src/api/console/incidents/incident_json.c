@@ -11,7 +11,7 @@
 /* The most users that are listed for an incident, the most alerts that a line of the timeline names, the number of
  * points of a curve, and the most lines of a timeline (the latest are kept). */
 enum { PEOPLE_MAX = 16, NAMED_ALERTS_MAX = 3, CURVE_POINTS = 61, LINES_MAX = 200 };
-#define LINE_SPAN_NS KAP_MINUTE /* Alerts that begin or end within this time share one line of the timeline. */
+#define LINE_SPAN_NS KAP_MINUTE /* Alerts that begin or end within this time share a line for each level. */
 
 /* Writes a time, or nothing if it is 0. */
 static void write_optional_time(struct kap_json *j, const char *key, int64_t time_ns)
@@ -180,25 +180,31 @@ static int compare_transitions(const void *x, const void *y)
     return a_ends != b_ends ? (a_ends ? 1 : -1) : kap_str_cmp(a->id, b->id);
 }
 
-/* Writes one line of the timeline for `n` transitions, which are all beginnings or all ends. */
-static void write_timeline_line(const struct transition *v, size_t n, struct kap_json *j)
+/* Writes the line of the timeline for those of the `n` transitions that have this level, if there are any. */
+static void write_timeline_line(const struct transition *v, size_t n, enum kap_level level, struct kap_json *j)
 {
-    enum kap_level level = KAP_LEVEL_OK;
-    for (size_t i = 0; i < n; i++)
-        level = KAP_MAX(level, v[i].level);
+    const struct transition *named[NAMED_ALERTS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (v[i].level == level && count < NAMED_ALERTS_MAX)
+            named[count] = &v[i];
+        count += v[i].level == level;
+    }
+    if (count == 0)
+        return;
     kap_json_object(j);
-    write_optional_time(j, "time", v[0].time_ns);
+    write_optional_time(j, "time", named[0]->time_ns);
     kap_json_member_str(j, "what", kap_str(level == KAP_LEVEL_OK ? "ended" : "began"));
     kap_json_member_str(j, "level", kap_str(kap_level_name(level)));
-    kap_json_member_u64(j, "count", n);
+    kap_json_member_u64(j, "count", count);
     kap_json_member_array(j, "alerts");
-    for (size_t i = 0; i < KAP_MIN(n, (size_t)NAMED_ALERTS_MAX); i++)
-        kap_json_str(j, v[i].id);
+    for (size_t i = 0; i < KAP_MIN(count, (size_t)NAMED_ALERTS_MAX); i++)
+        kap_json_str(j, named[i]->id);
     kap_json_array_end(j);
     kap_json_object_end(j);
 }
 
-/* Returns how many transitions share a line with `v[0]`: the consecutive ones of the same kind within LINE_SPAN_NS of
+/* Returns how many transitions share their lines with `v[0]`: the consecutive ones of the same kind within LINE_SPAN_NS of
  * it. */
 static size_t count_together(const struct transition *v, size_t n)
 {
@@ -238,8 +244,8 @@ void incident_write_timeline(const struct incident_view *v, const struct kap_inc
     kap_json_member_array(j, "timeline");
     for (size_t i = 0, count; i < n; i += count, lines--) {
         count = count_together(&all[i], n - i);
-        if (lines <= LINES_MAX)
-            write_timeline_line(&all[i], count, j);
+        for (enum kap_level level = KAP_LEVEL_OK; level <= KAP_LEVEL_CRITICAL && lines <= LINES_MAX; level++)
+            write_timeline_line(&all[i], count, level, j);
     }
     find_people(v, in, &people);
     write_people(&people, j);

@@ -76,7 +76,7 @@ struct entry {
     char incident[KAP_INCIDENT_ID_LEN + 1];
     /* When the first and the last successful delivery ended. */
     int64_t first_ns, last_ns;
-    /* Number of messages sent, of pages among them, of alerts in them, and of deliveries that were given up. */
+    /* Number of messages sent, of pages among them, of distinct alerts in them, and of deliveries that were given up. */
     size_t messages, pages, alerts, failed;
 };
 
@@ -103,14 +103,16 @@ static struct entry *ensure_entry(struct kap_map *all, struct kap_arena *arena, 
 }
 
 /* Adds a delivery to an entry. Deliveries come newest first, and consecutive ones that ended at the same time were one
- * message. */
-static void count_notification(struct entry *e, const struct notification *n)
+ * message. `counted` has the alerts that all entries have counted so far. */
+static void count_notification(struct entry *e, const struct notification *n, struct kap_map *counted)
 {
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
     e->failed += !n->is_sent;
     if (!n->is_sent)
         return;
     e->messages += e->messages == 0 || e->first_ns != n->ended_ns;
-    e->alerts++;
+    kap_buf_addf(&key, "%s %u %u %.*s", e->incident, n->topic->id, n->handler->id, KAP_STR_ARG(n->event));
+    e->alerts += !kap_map_put(counted, kap_buf_str(&key), e);
     e->first_ns = n->ended_ns;
     e->last_ns = e->last_ns ? e->last_ns : n->ended_ns;
 }
@@ -174,7 +176,7 @@ json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *r
                                    .handler = KAP_STR("") };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct notification_list r = { .arena = arena, .filter = query->filter };
-    struct kap_map *all = kap_map_new();
+    struct kap_map *all = kap_map_new(), *counted = kap_map_new();
     struct kap_json_tree tree;
     struct kap_json j;
     void *e;
@@ -188,7 +190,7 @@ json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *r
     for (size_t i = 0; i < r.n; i++) {
         const struct kap_incident *in = kap_incidents_at(api->incidents, r.v[i].event, r.v[i].time_ns);
         if (in && (incident_id.n == 0 || in == wanted))
-            count_notification(ensure_entry(all, arena, in, &r.v[i]), &r.v[i]);
+            count_notification(ensure_entry(all, arena, in, &r.v[i]), &r.v[i], counted);
     }
     for (size_t i = 0; i < r.npages; i++)
         count_page(api, all, &r.pages[i]);
@@ -199,6 +201,7 @@ json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *r
         write_entry(&j, api, e);
     kap_json_array_end(&j);
     kap_map_free(all);
+    kap_map_free(counted);
     kap_free(r.v);
     kap_free(r.pages);
     json_t *sent = kap_json_tree_done(&j);

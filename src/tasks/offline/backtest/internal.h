@@ -233,7 +233,8 @@ json_t *kap_outcome_json(const struct kap_outcome *o);
 /* --- Comparing two rules (compare.c) --- */
 
 /* Finds the alerts of `a` that `b` lacks. Sets missing[i] to true if `b` has no alert that has the same ID as the i-th
- * alert of `a`, overlaps it in time and reaches its level. */
+ * alert of `a`, overlaps it in time and reaches its level. compare.c says what replaces the ID if the rules group by
+ * different tags. */
 void kap_compare_alerts(const struct kap_rule_result *a, const struct kap_rule_result *b, bool *missing);
 
 #endif

@@ -4,9 +4,9 @@ import { askForUserName } from '../../account/author'
 import { deleteResource, request } from '../../api/client'
 import { currentUser } from '../../api/session'
 import { type AlertRow, isIncidentRow, type Silence } from '../../api/types'
-import { refetch } from '../../api/use_response'
 import { confirmAction } from '../../components/prompt'
 import { showMessage } from '../../components/toast'
+import { pluralize } from '../../lib/format'
 import { buildPath, route } from '../../lib/router'
 import { getAlertName } from '../alert_names'
 import { getRowKey } from '../alert_urls'
@@ -16,6 +16,14 @@ export function buildAlertSelector(alert: AlertRow) {
   if (!isIncidentRow(alert)) return { alerts: [{ topic: alert.topic, id: alert.id }] }
   const { filter = '', level = '' } = Object.fromEntries(route.value.query)
   return { incident: getRowKey(alert), filter, level, state: alert.state, 'taken-by': alert.by?.name ?? '' }
+}
+
+/* Names the alerts that buildAlertSelector() selects. For an incident it gives their number, by default as the row has it. */
+export function describeTargets(alert: AlertRow, count?: number): string {
+  if (!isIncidentRow(alert) || !alert.incident) return getAlertName(alert)
+  const { open, acknowledged, silenced } = alert.incident
+  count ??= { free: open - acknowledged - silenced, taken: acknowledged, silenced, ended: 0 }[alert.state]
+  return `${pluralize(count, 'alert')} of ${getAlertName(alert)}`
 }
 
 /* Two users can acknowledge an alert at the same moment on different members. The later one wins, so the other gets a message. */
@@ -43,30 +51,37 @@ export async function acknowledgeWithoutAsking(rows: AlertRow[], note?: string):
   const by = await askForUserName()
   if (!by || !rows.length) return
   const acknowledgements: Silence[] = []
-  let replacesOthers = false
+  let [replacesOthers, count] = [false, 0]
   for (const alert of rows) {
     // With 'if-free', the server refuses the request if somebody else has acknowledged the alert since the list was loaded.
     const body = {
       ...buildAlertSelector(alert),
       ...(currentUser.value?.['signed-in'] ? {} : { by }),
       ...(note ? { note } : {}),
-      'if-free': !alert.by
+      'if-free': !alert.by || alert.by.name === by
     }
-    try {
-      const { silences, replaces } = await request<{ silences: Silence[]; replaces?: boolean }>('POST', '/alerts/take', body)
-      acknowledgements.push(...silences)
-      replacesOthers ||= !!replaces
-    } catch (error) {
-      refetch() // The list then shows who has acknowledged it first.
-      throw error
-    }
+    const { silences, replaces, alerts } = await request<{ silences: Silence[]; replaces?: boolean; alerts: number }>(
+      'POST',
+      '/alerts/take',
+      body
+    )
+    acknowledgements.push(...silences)
+    count += alerts
+    replacesOthers ||= !!replaces
   }
-  const name = rows.length > 1 ? 'the marked alerts' : rows[0] && getAlertName(rows[0])
+  const name = rows.length > 1 ? pluralize(count, 'alert') : rows[0] && describeTargets(rows[0], count)
   if (note) return showMessage('Your note is saved.')
-  const undo = () => Promise.all(acknowledgements.map((silence) => deleteResource(`/alerts/silences/${silence.id}`)))
+  const undo = async () => {
+    const wereGone = await Promise.all(acknowledgements.map(({ id }) => deleteResource(`/alerts/silences/${id}`)))
+    if (wereGone.every(Boolean)) throw new Error('your acknowledgement has ended, or somebody has taken over.')
+  }
   if (replacesOthers) showMessage(`You acknowledged ${name}. This replaces an acknowledgement or a handover, so it cannot be undone.`)
   else showMessage(`You acknowledged ${name}.`, undo)
   setTimeout(() => warnIfTakenOver(acknowledgements, by).catch(() => {}), 1500)
 }
 
-export const unacknowledge = (alert: AlertRow): Promise<unknown> => request('POST', '/alerts/release', buildAlertSelector(alert))
+/* Only the user's own acknowledgement is removed, although somebody may have taken over since the screen was loaded. */
+export async function unacknowledge(alert: AlertRow): Promise<void> {
+  await request('POST', '/alerts/release', { ...buildAlertSelector(alert), 'taken-by': alert.by?.name })
+  showMessage(`You no longer acknowledge ${getAlertName(alert)}.`)
+}

@@ -4,13 +4,12 @@ import { useState } from 'preact/hooks'
 import { askForAuthor } from '../../account/author'
 import { request } from '../../api/client'
 import { mayChange, mayRespond } from '../../api/session'
-import { type AlertRow, isIncidentRow } from '../../api/types'
-import type { useAction } from '../../api/use_action'
+import { type AlertRow, isIncidentRow, type Schemas } from '../../api/types'
+import type { RunAction } from '../../api/use_action'
 import { Button } from '../../components/button'
 import { confirmAction } from '../../components/prompt'
 import { showMessage } from '../../components/toast'
-import { getAlertName } from '../alert_names'
-import { buildAlertSelector } from './acknowledge'
+import { buildAlertSelector, describeTargets } from './acknowledge'
 import { RetireDialog } from './retire_dialog'
 
 /* Returns whether a person or a client of Opsgenie's API has raised the alert. No rule will end it, so responders may. */
@@ -24,12 +23,15 @@ function describeConsequences(alert: AlertRow): string {
 
 async function endAlerts(alert: AlertRow): Promise<void> {
   const author = await askForAuthor()
-  if (!author || !(await confirmAction(`End ${getAlertName(alert)}`, describeConsequences(alert)))) return
-  await request('POST', wasRaised(alert) ? '/alerts/end-raised' : '/alerts/end', { ...buildAlertSelector(alert), ...author })
-  showMessage(`You ended ${getAlertName(alert)}.`)
+  if (!author || !(await confirmAction(`End ${describeTargets(alert)}`, describeConsequences(alert)))) return
+  const { alerts } = await request<Schemas['AlertCount']>('POST', wasRaised(alert) ? '/alerts/end-raised' : '/alerts/end', {
+    ...buildAlertSelector(alert),
+    ...author
+  })
+  showMessage(`You ended ${describeTargets(alert, alerts)}.`)
 }
 
-export function EndButtons({ alert, runAction }: { alert: AlertRow; runAction: ReturnType<typeof useAction>[0] }) {
+export function EndButtons({ alert, runAction }: { alert: AlertRow; runAction: RunAction }) {
   // The retire dialog is open while this state is set. It holds the author under whom the retirement is recorded.
   const [retiringAuthor, setRetiringAuthor] = useState<{ by?: string }>()
   const canRetire = !isIncidentRow(alert) && !alert.origin && Object.values(alert.tags ?? {}).some(Boolean)

@@ -5,9 +5,7 @@ import { askForAuthor } from '../../account/author'
 import { request } from '../../api/client'
 import type { Responses, Schemas } from '../../api/types'
 import { getUnanswered, keepUntilAnswered } from '../../api/unanswered'
-import { useAction } from '../../api/use_action'
 import { useResponse } from '../../api/use_response'
-import { Button } from '../../components/button'
 import { FormDialog, SelectField, TextField } from '../../components/form'
 import { showMessage } from '../../components/toast'
 import { Warning } from '../../components/validation'
@@ -41,7 +39,6 @@ export function RaiseDialog({ onClose }: { onClose: () => void }) {
   const [message, setMessage] = useState(unanswered.get('message') ?? '')
   const [level, setLevel] = useState(unanswered.get('level') ?? 'CRITICAL')
   const [labels, setLabels] = useState(unanswered.get('labels') ?? '')
-  const [runAction, error] = useAction()
   const topic = chosenTopic ?? topics?.[0]?.[0] ?? ''
   const raise = async () => {
     const body = { topic, message, level, labels: parseLabels(labels) }
@@ -61,17 +58,10 @@ export function RaiseDialog({ onClose }: { onClose: () => void }) {
     <FormDialog
       title="Page somebody"
       isReady={!!topics}
-      error={error}
-      onSubmit={() => runAction(raise)}
+      onSubmit={raise}
       onClose={onClose}
-      footer={
-        <div class="actions">
-          <button class="button primary" type="submit" disabled={!topic}>
-            Raise the alert
-          </button>
-          <Button label="Cancel" onClick={onClose} />
-        </div>
-      }
+      canSubmit={!!topic}
+      submitLabel="Raise the alert"
     >
       <TextField name="message" label="What is wrong?" value={message} onChange={setMessage} required />
       <div class="field-row">

@@ -3,12 +3,8 @@
 import { useState } from 'preact/hooks'
 import { request } from '../../api/client'
 import type { AlertRow, Responses } from '../../api/types'
-import { useAction } from '../../api/use_action'
 import { useResponse } from '../../api/use_response'
-import { ErrorBanner } from '../../components/banners'
-import { Button } from '../../components/button'
-import { Dialog } from '../../components/dialog'
-import { CheckboxField } from '../../components/form'
+import { CheckboxField, FormDialog } from '../../components/form'
 import { showMessage } from '../../components/toast'
 import { formatNumber, formatShortList, pluralize } from '../../lib/format'
 
@@ -16,7 +12,6 @@ export function RetireDialog({ alert, author, onClose }: { alert: AlertRow; auth
   const tags = alert.tags ?? {}
   /* The subject alone may be the machine that polls many devices. */
   const [chosenTags, setChosenTags] = useState([alert.identity?.['device-tag'], alert.identity?.subject?.tag].flatMap((tag) => tag ?? []))
-  const [runAction, error] = useAction()
   const body = { tags: [Object.fromEntries(chosenTags.map((tag) => [tag, tags[tag]]))], ...author }
   const dryRun = useResponse<Responses['retireHosts']>(chosenTags.length ? '/alerts/retire' : '', '', 60_000, { ...body, 'dry-run': true })
   const preview = dryRun.value?.retired[0]
@@ -27,31 +22,30 @@ export function RetireDialog({ alert, author, onClose }: { alert: AlertRow; auth
     onClose()
   }
   return (
-    <Dialog label="Retire a host or device" onClose={onClose}>
-      <div class="padded prompt retire">
-        <h2>Retire all series with these tags</h2>
-        {Object.entries(tags)
-          .filter(([, value]) => value)
-          .map(([tag, value]) => (
-            <CheckboxField
-              key={tag}
-              name={tag}
-              label={`${tag}=${value}`}
-              value={chosenTags.includes(tag)}
-              onChange={(isChosen) => setChosenTags(isChosen ? [...chosenTags, tag] : chosenTags.filter((other) => other !== tag))}
-            />
-          ))}
-        <p role="status">
-          {preview &&
-            `This retires ${formatNumber(preview.groups)} series in ${formatShortList(preview.tasks) || 'the running rules'}, and ends ${pluralize(preview.alerts, 'open alert')}.`}
-        </p>
-        <p class="muted">No rule reports them as missing. They are watched again if they write more than 10 minutes from now.</p>
-        <ErrorBanner error={error ?? dryRun.error} />
-        <div class="actions">
-          <Button primary label={preview ? `Retire ${name}` : 'Retire'} disabled={!preview} onClick={() => runAction(retire)} />
-          <Button label="Cancel" onClick={onClose} />
-        </div>
-      </div>
-    </Dialog>
+    <FormDialog
+      title="Retire all series with these tags"
+      loadError={dryRun.error}
+      canSubmit={!!preview}
+      submitLabel={preview ? `Retire ${name}` : 'Retire'}
+      onSubmit={retire}
+      onClose={onClose}
+    >
+      {Object.entries(tags)
+        .filter(([, value]) => value)
+        .map(([tag, value]) => (
+          <CheckboxField
+            key={tag}
+            name={tag}
+            label={`${tag}=${value}`}
+            value={chosenTags.includes(tag)}
+            onChange={(isChosen) => setChosenTags(isChosen ? [...chosenTags, tag] : chosenTags.filter((other) => other !== tag))}
+          />
+        ))}
+      <p role="status">
+        {preview &&
+          `This retires ${formatNumber(preview.groups)} series in ${formatShortList(preview.tasks) || 'the running rules'}, and ends ${pluralize(preview.alerts, 'open alert')}.`}
+      </p>
+      <p class="muted">No rule reports them as missing. They are watched again if they write more than 10 minutes from now.</p>
+    </FormDialog>
   )
 }

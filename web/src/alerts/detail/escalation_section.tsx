@@ -4,20 +4,20 @@ import { useState } from 'preact/hooks'
 import { askForAuthor } from '../../account/author'
 import { request } from '../../api/client'
 import { mayRespond } from '../../api/session'
-import type { AlertRow, Escalation, OnCallOverview } from '../../api/types'
+import type { AlertRow, Escalation, OnCallOverview, Schemas } from '../../api/types'
 import { useAction } from '../../api/use_action'
 import { useResponse } from '../../api/use_response'
 import { ErrorBanner } from '../../components/banners'
 import { Button } from '../../components/button'
 import { showMessage } from '../../components/toast'
-import { formatDuration, formatList, formatTime, now } from '../../lib/format'
+import { formatDuration, formatList, formatTime, now, pluralize } from '../../lib/format'
 import { buildAlertSelector } from '../actions/acknowledge'
 import { getAlertName } from '../alert_names'
 
 const formatPeople = (people: string[]): string => formatList(people) || 'nobody'
 
 /* Lists the coming steps of all schedules in order of time. A step that several alerts will reach is listed once, at its earliest time. */
-function NextSteps({ escalations }: { escalations: Escalation[] }) {
+function NextSteps({ escalations, assignee }: { escalations: Escalation[]; assignee: string | undefined }) {
   const steps = escalations
     .flatMap(({ schedule, next }) => next.map((step) => ({ ...step, schedule })))
     .sort((a, b) => Date.parse(a.time) - Date.parse(b.time))
@@ -26,6 +26,7 @@ function NextSteps({ escalations }: { escalations: Escalation[] }) {
     (schedule) => !steps.some((step) => step.schedule === schedule)
   )
   const isPaused = (schedule: string) => escalations.every((escalation) => escalation.schedule !== schedule || escalation.paused)
+  const pause = assignee ? `waits for ${assignee}, and goes on if there is no answer in time` : 'is paused'
   return (
     <>
       <div class="log two-columns">
@@ -40,7 +41,7 @@ function NextSteps({ escalations }: { escalations: Escalation[] }) {
         ))}
       </div>
       {schedulesWithoutSteps.map((schedule) => (
-        <p key={schedule}>{`The escalation of ${schedule} ${isPaused(schedule) ? 'is paused' : 'has no further steps'}.`}</p>
+        <p key={schedule}>{`The escalation of ${schedule} ${isPaused(schedule) ? pause : 'has no further steps'}.`}</p>
       ))}
     </>
   )
@@ -60,13 +61,13 @@ export function EscalationSection({ alert, incidentEscalations }: { alert: Alert
     runAction(async () => {
       const author = await askForAuthor()
       if (!author) return
-      await request('POST', path, { ...buildAlertSelector(alert), ...author, ...body })
-      showMessage(`${getAlertName(alert)} is ${outcome}.`)
+      const { alerts } = await request<Schemas['AlertCount']>('POST', path, { ...buildAlertSelector(alert), ...author, ...body })
+      showMessage(`${alerts > 1 ? `${pluralize(alerts, 'alert')} are` : `${getAlertName(alert)} is`} ${outcome}.`)
     })
   return (
     <div class="section escalation">
       <h2>Who is next?</h2>
-      <NextSteps escalations={incidentEscalations ?? escalations} />
+      <NextSteps escalations={incidentEscalations ?? escalations} assignee={alert.state === 'free' ? alert.handover?.to : undefined} />
       <ErrorBanner error={error} title="The action failed." />
       {mayRespond() && escalations.length > 0 && (
         <div class="actions">

@@ -57,8 +57,8 @@ function describeChange(change: AlertChange, deliveries: Delivery[], hasGenerate
 
 type Response = NonNullable<AlertHistory['responses']>[number]
 
-const describeResponse = ({ by, to, note }: Response): string =>
-  `${by} ${to ? `handed it to ${to}` : 'acknowledged it'}${note ? `: ${quoteNote(note)}` : ''}.`
+const describeResponse = ({ what, by, to, note }: Response): string =>
+  `${by} ${to ? `handed it to ${to}` : `${what} it`}${note ? `: ${quoteNote(note)}` : ''}.`
 
 export function HistorySection({ alert }: { alert: Pick<AlertRow, 'topic' | 'id' | 'summary'> & { topics?: string[] } }) {
   const from = new Date(Math.floor(now() / DAY) * DAY - 30 * DAY).toISOString()

@@ -15,7 +15,7 @@ import { Button } from '../../components/button'
 import { LevelIcon } from '../../components/level_icon'
 import { Section } from '../../components/section'
 import { copyLink } from '../../lib/clipboard'
-import { formatAge, formatLevel, formatList, formatTime, pluralize } from '../../lib/format'
+import { formatAge, formatLevel, formatList, formatNumber, formatTime, pluralize } from '../../lib/format'
 import { navigate, route } from '../../lib/router'
 import { getNewSilenceUrl } from '../../silences/terms'
 import { acknowledge, unacknowledge } from '../actions/acknowledge'
@@ -106,6 +106,13 @@ function OpenAlertsPlot({ curve: { from, to, counts } }: { curve: IncidentDetail
   )
 }
 
+/* `counts` are those of the alerts that pass the `filter`, and `total` counts all that the incident has had. */
+function describeOpenShare({ open, silenced }: { open: number; silenced: number }, total: number, filter: string): string {
+  const formatWithVerb = (count: number, noun: string) => `${formatNumber(count)} of ${noun} ${count === 1 ? 'is' : 'are'}`
+  const scope = filter && ` and ${open === 1 ? 'matches' : 'match'} the filter ${filter}${open ? '. The buttons act only on those' : ''}`
+  return `${formatWithVerb(open, pluralize(total, 'alert'))} open${scope}.${silenced ? ` ${formatWithVerb(silenced, 'them')} silenced.` : ''}`
+}
+
 function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[] }) {
   const [runAction, error] = useAction()
   const isMine = !!alert.by && alert.by.name === getUserName()
@@ -168,17 +175,16 @@ export function IncidentPane({ id, listedRow }: { id: string; listedRow: AlertRo
               <span>
                 {incident.ended
                   ? `Resolved ${formatAge(incident.ended)} ago`
-                  : `${formatLevel(worstLevel)} incident for ${formatAge(incident.begun)}, ${status}`}
+                  : worstLevel === 'OK'
+                    ? 'Its matching alerts are resolved, but others are open'
+                    : `${formatLevel(worstLevel)} incident for ${formatAge(incident.begun)}, ${status}`}
               </span>
             </p>
             <AlertTitle text={replaceMemberAddresses(incident.title) || incident.name} />
             <p>
-              {!incident.ended && `${incident.open} of ${pluralize(incident.alerts, 'alert')} ${incident.open === 1 ? 'is' : 'are'} open. `}
-              {incident.silenced > 0 && `${incident.silenced} of them ${incident.silenced === 1 ? 'is' : 'are'} silenced. `}
+              {!incident.ended &&
+                `${describeOpenShare(row?.incident ?? (filter || level ? { open: open.length, silenced: 0 } : incident), incident.alerts, [filter, level.toLowerCase()].join(' ').trim())} `}
               {incident.reason}
-              {(filter || level) && !incident.ended && (
-                <b> The buttons act only on the alerts that match the filter {[filter, level.toLowerCase()].join(' ').trim()}.</b>
-              )}
             </p>
             {open[0] && <RunbookLink alert={open[0]} />}
             {row && open.length > 0 && mayRespond() && <IncidentActions alert={row} alerts={open} />}

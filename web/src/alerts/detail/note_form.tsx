@@ -2,10 +2,10 @@
 
 import { useState } from 'preact/hooks'
 import type { AlertRow } from '../../api/types'
-import type { useAction } from '../../api/use_action'
+import type { RunAction } from '../../api/use_action'
 import { acknowledge } from '../actions/acknowledge'
 
-export function NoteForm({ alert, runAction }: { alert: AlertRow; runAction: ReturnType<typeof useAction>[0] }) {
+export function NoteForm({ alert, runAction }: { alert: AlertRow; runAction: RunAction }) {
   const [note, setNote] = useState('')
   return (
     <form

@@ -6,6 +6,7 @@ import type { ApiError } from '../../api/client'
 import { ErrorBanner } from '../../components/banners'
 import { Button } from '../../components/button'
 import { LevelIcon } from '../../components/level_icon'
+import { getProductName } from '../../handlers/products'
 import { useReceivers } from '../../handlers/receivers'
 import { formatDuration, formatNumber, formatTime, pluralize } from '../../lib/format'
 import type { PagingHandler } from '../paging'
@@ -91,6 +92,9 @@ function AlternativeValues({ result, texts, saved, label, onSelect }: VariedValu
   )
 }
 
+/* The handlers in a script have made-up names, such as main:cpu:alert2/slack0. */
+const describeHandler = (name: string): string => name.replace(/^main:.*\/(.*?)\d*$/, (_, kind) => `${getProductName(kind)}, in the script`)
+
 /* A handler that pages is shown as its schedule, since the console may have made up its name. `unsaved` are saved with the rule. */
 function NotifiedHandlers({ result, unsaved }: { result: BacktestResult; unsaved: PagingHandler[] }) {
   const [rule, savedRule] = result.rules
@@ -107,7 +111,7 @@ function NotifiedHandlers({ result, unsaved }: { result: BacktestResult; unsaved
         <dl>
           {names.map((name) => (
             <div key={name}>
-              <dt>{schedules.get(name) ? `Who is on call in ${schedules.get(name)}` : name}</dt>
+              <dt>{schedules.get(name) ? `Who is on call in ${schedules.get(name)}` : describeHandler(name)}</dt>
               <dd>
                 {savedRule && `${formatNumber(savedRule.handlers[name] ?? 0)} → `}
                 {formatNumber(rule.handlers[name] ?? 0)}

@@ -2,7 +2,7 @@
 
 import { LevelIcon } from '../../components/level_icon'
 import { formatNumber } from '../../lib/format'
-import { splitCondition } from './condition'
+import { type Condition, splitCondition } from './condition'
 import { convertScript } from './entries'
 import { queryStore, type Series, useStoreData } from './store'
 
@@ -18,14 +18,18 @@ function describeSeries({ metric }: Series, all: Series[]): string {
   return labels.map(([name, value]) => `${name}=${value}`).join(' ') || 'the only series'
 }
 
+export type RuleCondition = Condition & { store: string; expr: string }
+
+/* Returns the condition of a saved rule, or undefined if no rule in PromQL generates the script. */
+export async function readCondition(script: string): Promise<RuleCondition | undefined> {
+  const { store = '', rule } = (await convertScript(script)) ?? {}
+  return rule && { ...splitCondition(rule.expr), store, expr: rule.expr }
+}
+
 /* Shows the present values of a saved rule. Its whole expression returns nothing while all is well, and also if it has a misspelt name. */
-export function SavedRuleValues({ script }: { script: string }) {
-  const { value } = useStoreData(async () => {
-    const { store = '', rule } = (await convertScript(script)) ?? {}
-    if (!rule?.expr) return undefined
-    const { query, operator } = splitCondition(`${rule.expr}`)
-    return { operator, measured: await queryStore(store, query), alerting: await queryStore(store, `${rule.expr}`) }
-  }, [script, Math.floor(Date.now() / 30_000)])
+export function SavedRuleValues({ condition: { store, query, operator, expr } }: { condition: RuleCondition }) {
+  const load = async () => ({ operator, measured: await queryStore(store, query), alerting: await queryStore(store, expr) })
+  const { value } = useStoreData(load, [store, expr, Math.floor(Date.now() / 30_000)])
   return value ? <PresentValues {...value} /> : null
 }
 

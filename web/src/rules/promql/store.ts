@@ -1,9 +1,9 @@
 /* Reads from a store, which is a server with the query API of Prometheus. The requests go through Kapacitor, which has its credentials. */
 
-import { useEffect, useState } from 'preact/hooks'
-import { type ApiError, request } from '../../api/client'
+import { request } from '../../api/client'
 import { mayChange } from '../../api/session'
 import type { Responses } from '../../api/types'
+import { useLoaded } from '../../api/use_loaded'
 import { useResponse } from '../../api/use_response'
 import type { CurveData } from '../backtest/backtest_chart'
 import { resolveRange, type TimeRange } from '../backtest/range_picker'
@@ -15,7 +15,6 @@ export interface Series {
   values?: Sample[]
 }
 
-const DEBOUNCE_MS = 300
 const CURVE_STEPS = 300
 
 /* Returns the names of the stores, or undefined while they load. */
@@ -62,24 +61,6 @@ export function findLateStart(curve: CurveData | undefined, range: TimeRange): n
   return start > from + (to - from) / 20 ? start : undefined
 }
 
-/* Loads something from the store shortly after `inputs` have stopped changing. The previous value stays meanwhile, but not its error.
- * Without `load`, there is no value. Users who may only read cannot query a store. */
-export function useStoreData<T>(load: (() => Promise<T>) | undefined, inputs: unknown[]): { value?: T; error?: ApiError } {
-  const key = JSON.stringify(inputs)
-  const [state, setState] = useState<{ key?: string; value?: T; error?: ApiError }>({})
-  useEffect(() => {
-    if (!load || !mayChange()) return setState({})
-    let isCurrent = true
-    const update = () =>
-      load().then(
-        (value) => isCurrent && setState({ key, value }),
-        (error) => isCurrent && setState({ key, error })
-      )
-    const timer = setTimeout(update, state.key ? DEBOUNCE_MS : 0)
-    return () => {
-      isCurrent = false
-      clearTimeout(timer)
-    }
-  }, [key, !load])
-  return state.error && state.key !== key ? {} : state
-}
+/* Loads something from the store, which users who may only read cannot query. */
+export const useStoreData = <T>(load: (() => Promise<T>) | undefined, inputs: unknown[]) =>
+  useLoaded(mayChange() ? load : undefined, inputs)

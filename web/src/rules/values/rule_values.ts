@@ -62,6 +62,8 @@ export const getValueKey = (value: RuleValue): string => value.name ?? `${value.
 /* Splits a label such as "Warn above (percent)" into its text and its unit. */
 export function parseValueLabel(value: RuleValue): { label: string; unit: string } {
   const [, label, unit = ''] = /^(.*?)(?:\s*\((\S+)\))?$/s.exec(value.label) ?? []
+  // The forms keep this comment in their scripts, because they recognize a saved script by its text.
+  if (label === 'Or after it is within the limit for') return { label: 'Also recovers after staying within the limit for', unit }
   return { label: label || value.name || '', unit: unit === 'percent' ? '%' : unit }
 }
 

@@ -1,6 +1,6 @@
 /* The screen "Versions": who has changed a rule, when and why. An earlier version can be compared and restored. */
 
-import { useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { askForAuthor } from '../../account/author'
 import { request } from '../../api/client'
 import { mayChange } from '../../api/session'
@@ -93,7 +93,9 @@ export function VersionsScreen({ id }: { id: string }) {
   const response = useResponse<{ versions: Version[] }>(versionsPath, '', 15_000)
   const versions = response.value?.versions ?? []
   const selectedNumber = Number(query.get('version'))
-  const latest = useResponse<Version>(versions[0] ? `${versionsPath}/${versions[0].version}` : '').value
+  const shown = useRef<Version | undefined>(undefined) // It stays while a newer one loads, and with it the message of a conflict.
+  shown.current = useResponse<Version>(versions[0] ? `${versionsPath}/${versions[0].version}` : '').value ?? shown.current
+  const latest = shown.current
   const selected = useResponse<Version>(selectedNumber ? `${versionsPath}/${selectedNumber}` : '')
   useTitle(`Versions of ${id}`)
   const selectedIndex = versions.findIndex((version) => version.version === selectedNumber)

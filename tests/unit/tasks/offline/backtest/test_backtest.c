@@ -280,6 +280,25 @@ TEST(an_alert_that_does_not_reach_its_level_is_lost)
     json_decref(r);
 }
 
+TEST(an_alert_is_not_lost_because_a_further_tag_changes_its_id)
+{
+#define REGROUPED(tags, limit) \
+    CPU "|default().tag('dc', 'ams')|groupBy(" tags ")|alert().warn(lambda: \"usage\" > " limit ")"
+    static const char *const cases[][3] = {
+        { REGROUPED("'host', 'dc'", "80"), REGROUPED("'host'", "80"), "0" },
+        { REGROUPED("'host'", "80"), REGROUPED("'host', 'dc'", "80"), "0" },
+        { REGROUPED("'host', 'dc'", "90"), REGROUPED("'host'", "80"), "1" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_error err;
+        json_t *r;
+        OK(run(usual, cases[i][0], cases[i][1], "minutes.txt", &r, &err), &err);
+        shows(r, "lost", cases[i][2]);
+        shows(r, "new", "0");
+        json_decref(r);
+    }
+}
+
 TEST(rules_run_under_the_name_of_the_task_and_handlers_are_listed)
 {
     static const char script[] = CPU "|alert().id('{{ .TaskName }}:{{ .Group }}').warn(lambda: \"usage\" > 90)"

@@ -1,0 +1,306 @@
+#!/usr/bin/env python3
+"""Takes each action of the console through a refusal, a lost response, a repetition, an undo and a second user. After each step, all that
+the server has is compared with what the screen has said, so an action that reaches beyond its filter fails too.
+
+usage: test_every_action.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
+"""
+import collections
+import dataclasses
+import re
+import sys
+import unittest
+from collections.abc import Callable
+
+import console_site
+from console_site import DB, MEMORY
+from cluster import wait_equal, wait_for
+from test_console import BUILD
+
+
+@dataclasses.dataclass
+class Action:
+    path: str
+    submit: tuple  # The steps of Site.perform() that take the action. They are repeated for each attempt.
+    says: tuple  # The texts on the screen afterwards.
+    changes: dict  # The facts of read_facts() that it changes. None removes a fact.
+    prepare: tuple = ()  # The steps that fill in its form.
+    given: Callable | None = None  # What must be on the server first.
+    repeated: tuple = ()  # The texts after a repetition, if they differ.
+    undo: bool = False
+    rival: Callable | None = None  # What ben does between ann's last look at the screen and her click.
+    rival_says: tuple = ()
+    rival_changes: dict = dataclasses.field(default_factory=dict)  # What her action still changes then.
+    spoils_undo: Callable | None = None  # What ben does between her action and her Undo, which must then be refused.
+
+
+def call(method, path, body=None, user='ben'):
+    return lambda site: site.call(method, path, body, user)
+
+
+def name_alerts(*hosts):
+    return {'alerts': [{'topic': 'ops', 'id': f'mem:{host}'} for host in hosts]}
+
+
+def take(*hosts, user='ben'):
+    return call('POST', '/alerts/take', name_alerts(*hosts), user)
+
+
+def set_alerts(state, hosts=DB):
+    return {f'alert {host}': state for host in hosts}
+
+
+def set_limit(limit):
+    return call('PATCH', '/tasks/mem', {'script': MEMORY.replace('90.0', limit), 'reload': True})
+
+
+def define_silence(end):
+    return call('POST', '/alerts/silences', {'id': 'lab', 'topic': 'lab', 'comment': 'move', 'expires': f'2200-01-01T{end}:00Z'})
+
+
+def define_heartbeat(interval):
+    return call('PUT', '/alerts/heartbeats/backup', {'interval': interval, 'topic': 'schedule:db'})
+
+
+def define_handler(match, method='POST', path=''):
+    return lambda site: site.call(method, f'/alerts/topics/lab/handlers{path}', {'id': 'hook', 'kind': 'post', 'match': match, 'options': {'url': site.sink.url}})
+
+
+def make_dead_letter(site):
+    site.sink.status = 403
+    define_handler('')(site)
+    site.call('POST', '/alerts/raise', {'topic': 'lab', 'message': 'Orders fail'})
+    wait_for('it is given up', lambda: any('dead-letter' in d for d in site.call('GET', '/alerts/deliveries?result=given-up&handler=hook')['deliveries']))
+    site.sink.status = 200
+
+
+def delete_dead_letter(site):
+    for letter in site.call('GET', '/alerts/dead-letters')['dead-letters']:
+        site.call('DELETE', f'/alerts/dead-letters/{letter["id"]}')
+
+
+ALERT, INCIDENT, HANDLER = '/alerts/ops/mem:db-1', '/?filter=team%3Ddb&fold=INCIDENT', '/notifications?topic=lab&handler=hook'
+CONFIRM = '.prompt .primary'
+CONFLICT, UNKNOWN = ('Somebody else has changed',), ('The outcome is unknown',)
+TOKEN = call('POST', '/tokens', {'name': 'ci', 'permissions': ['read_api']}, 'ann')
+COVER = call('POST', '/oncall/overrides', {'id': 'cover', 'schedule': 'db', 'person': 'eva', 'to': '2200-01-01T00:00:00Z'})
+
+ACTIONS = {
+    'acknowledge_an_alert': Action(
+        ALERT, ('Acknowledge',), ('You acknowledged mem:db-1.', 'acknowledged by ann'), set_alerts('taken by ann', ['db-1']), undo=True,
+        rival=take('db-1'), rival_says=('ben is on', 'acknowledged by ben'), spoils_undo=take('db-1')),
+    'acknowledge_an_incident': Action(
+        INCIDENT, ('Acknowledge 6 alerts',), ('You acknowledged 6 alerts', '6 of 12 alerts are open and match'), set_alerts('taken by ann'), undo=True,
+        repeated=UNKNOWN + ('acknowledged by ann',),
+        rival=take('db-0'), rival_says=('You acknowledged 5 alerts',), rival_changes=set_alerts('taken by ann', DB[1:])),
+    'take_over': Action(
+        ALERT, ('Take over',), ('acknowledged by ann', 'cannot be undone'), set_alerts('taken by ann', ['db-1']), given=take('db-1')),
+    'add_a_note': Action(
+        ALERT, ('Save',), ('Your note is saved', 'ann: “a leak”'), set_alerts('taken by ann: a leak', ['db-1']), given=take('db-1', user='ann'),
+        prepare=(('[aria-label=Note]', 'a leak'),), rival=take('db-1'), rival_says=('ben is on',)),
+    'unacknowledge_an_alert': Action(
+        ALERT, ('Unacknowledge',), ('You no longer acknowledge', 'not acknowledged'), set_alerts('free', ['db-1']), given=take('db-1', user='ann'),
+        rival=take('db-1'), rival_says=('acknowledged by ben',)),
+    'unacknowledge_an_incident': Action(
+        INCIDENT, ('Unacknowledge',), ('You no longer acknowledge', 'Acknowledge 6 alerts'), set_alerts('free'), given=take(*DB, 'web-1', user='ann'),
+        rival=take('db-0'), rival_says=('Acknowledge 5 alerts',), rival_changes=set_alerts('free', DB[1:])),
+    'escalate': Action(
+        INCIDENT, ('Escalate now',), ('6 alerts are escalated',), set_alerts('free, step 2'),
+        rival=call('POST', '/alerts/end', name_alerts('db-0')), rival_says=('5 alerts are escalated',), rival_changes=set_alerts('free, step 2', DB[1:])),
+    'hand_over': Action(
+        INCIDENT, ('Hand over to',), ('6 alerts are handed over to eva', 'handed to eva'), set_alerts('free, handed to eva'), prepare=(('to', 'eva'),),
+        rival=take('db-0'), rival_says=('5 alerts are handed over',), rival_changes=set_alerts('free, handed to eva', DB[1:])),
+    'end_an_incident': Action(
+        INCIDENT, ('End…', CONFIRM), ('You ended 6 alerts',), set_alerts(None), repeated=UNKNOWN,
+        rival=take('db-0'), rival_says=('You ended 5 alerts',), rival_changes=set_alerts(None, DB[1:])),
+    'retire_a_host': Action(ALERT, ('Retire db-1',), ('You retired db-1',), set_alerts(None, ['db-1']), prepare=('Retire…',)),
+    'page_somebody': Action(
+        '/', ('Raise the alert',), ('You raised the alert',), {'pages by hand': 1}, prepare=('Page…', ('message', 'Orders fail'))),
+
+    'silence_an_incident': Action(
+        INCIDENT, ('Silence 6 alerts',), ('is silenced', '1 silence matches 6 open alerts'), set_alerts('silenced') | {'silences': 1},
+        prepare=('Silence…',), undo=True),
+    'silence_a_filter': Action(
+        '/silences/new', ('Silence 1 alert',), ('team=db host=DB-1 is silenced',), set_alerts('silenced', ['db-1']) | {'silences': 1},
+        prepare=(('#where', 'team=db host=DB-1'),), undo=True),
+    'extend_a_silence': Action(
+        '/silences', ('Extend by 2 h',), ('The silence now lasts until',), {'end of move': '03:00'}, given=define_silence('01:00'), undo=True,
+        rival=call('DELETE', '/alerts/silences/lab'), rival_says=('Somebody has ended this silence', 'Nothing is silenced'), spoils_undo=define_silence('09:00')),
+    'end_a_silence': Action(
+        '/silences', ('End it',), ('has ended', 'Nothing is silenced'), {'silences': None, 'end of move': None}, given=define_silence('01:00'), undo=True,
+        spoils_undo=define_silence('09:00')),
+
+    'add_a_rule': Action(
+        '/new?form=script', ('Save and enable',), ('load runs.',), {'rule load': 'enabled'}, prepare=(('.rule-name input', 'load'), 'Save'), repeated=UNKNOWN,
+        rival=call('POST', '/tasks', {'id': 'load', 'script': MEMORY}), rival_says=('Not saved.', 'already exists')),
+    'change_a_rule': Action(
+        '/rules/mem/edit', ('[aria-label=Review] .actions .primary',), ('mem is saved', 'var limit = 95'), {'limit': '95.0'},
+        prepare=(('#value-limit', '95'), 'Review and save'), undo=True,
+        rival=set_limit('70.0'), rival_says=('ben saved another version', 'Yours is not saved'), spoils_undo=set_limit('70.0')),
+    'restore_a_version': Action(
+        '/rules/mem/versions?version=1', ('Use version 1 again',), ('mem is as it was in version 1', '3 versions'), {'limit': '90.0'}, given=set_limit('80.0'),
+        repeated=UNKNOWN + ('3 versions',), undo=True, rival=set_limit('70.0'), rival_says=('Nothing was changed', 'by ben'), spoils_undo=set_limit('70.0')),
+    'disable_a_rule': Action(
+        '/rules/mem', ('Disable…', ('.prompt input', 'mem'), CONFIRM), ('mem is disabled.', 'Enable'), {'rule mem': 'disabled'}),
+    'enable_a_rule': Action(
+        '/rules/idle', ('Enable',), ('idle is enabled.', 'Disable…'), {'rule idle': 'enabled'}, given=call('POST', '/tasks', {'id': 'idle', 'script': MEMORY}),
+        rival=call('DELETE', '/tasks/idle'), rival_says=('task does not exist',)),
+    'delete_a_rule': Action(
+        '/rules/idle', ('Delete…', ('.prompt input', 'idle'), CONFIRM), ('idle is deleted', '1 rule'), {'rule idle': None},
+        given=call('POST', '/tasks', {'id': 'idle', 'script': MEMORY})),
+
+    'add_a_handler': Action(
+        '/notifications?new=lab', ('Only save',), ('hook is saved', 'team=db'), {'handler lab/hook': 'team=db'}, repeated=UNKNOWN,
+        prepare=(('url', 'SINK'), ('id', 'hook'), ('match', 'team=db')), rival=define_handler('team=web'), rival_says=('already exists',)),
+    'change_a_handler': Action(
+        HANDLER, ('Save',), ('hook is saved', 'host=a'), {'handler lab/hook': 'host=a'}, given=define_handler('team=db'), prepare=(('match', 'host=a'),),
+        repeated=UNKNOWN, rival=define_handler('team=web', 'PUT', '/hook'), rival_says=CONFLICT),
+    'delete_a_handler': Action(
+        HANDLER, ('Delete…', CONFIRM), ('hook is deleted',), {'handler lab/hook': None}, given=define_handler('team=db'), prepare=(('match', ''),),
+        rival=define_handler('team=web', 'PUT', '/hook'), rival_says=CONFLICT),
+    'send_a_dead_letter': Action(
+        '/notifications', ('Send 1 again',), ('1 notification sent again',), {'dead letters': None, 'sent to hook': 1}, given=make_dead_letter,
+        repeated=('already sent or removed',), rival=delete_dead_letter, rival_says=('0 notifications sent again',)),
+    'discard_a_dead_letter': Action('/notifications', ('Discard…', CONFIRM), ('1 notification discarded',), {'dead letters': None}, given=make_dead_letter),
+
+    'add_a_heartbeat': Action(
+        '/heartbeats?new=yes', ('Save',), ('backup was saved', '1 heartbeat'), {'heartbeat backup': '5h'}, prepare=(('id', 'backup'), ('interval', '5h')),
+        repeated=UNKNOWN, rival=define_heartbeat('9h'), rival_says=CONFLICT),
+    'change_a_heartbeat': Action(
+        '/heartbeats?edit=backup', ('Save',), ('backup was saved', 'after 2h'), {'heartbeat backup': '2h'}, given=define_heartbeat('5h'),
+        prepare=(('interval', '2h'),), repeated=UNKNOWN, rival=define_heartbeat('9h'), rival_says=CONFLICT),
+    'delete_a_heartbeat': Action(
+        '/heartbeats?edit=backup', ('Delete…', CONFIRM), ('backup is deleted',), {'heartbeat backup': None}, given=define_heartbeat('5h'),
+        prepare=(('message', ''),), rival=define_heartbeat('9h'), rival_says=CONFLICT),
+
+    'add_a_contact': Action(
+        '/oncall', ('Save',), ('eva is saved',), {'contacts of eva': 2}, prepare=('New person or contact…', ('id', 'eva'), ('kind', 'post'), ('url', 'SINK/other')),
+        rival=call('POST', '/oncall/people', {'id': 'eva', 'contacts': [{'kind': 'ntfy', 'options': {'topic': topic}} for topic in 'ab']}),
+        rival_says=('eva is saved',), rival_changes={'contacts of eva': 3}),
+    'add_a_login': Action(
+        '/oncall', ('Save',), ('eva can sign in',), {'login eva': True}, prepare=('Login for eva…', ('login-password', 'another-secret')), repeated=UNKNOWN),
+    'delete_a_person': Action('/oncall', ('Delete eva',), ('eva is deleted',), {'contacts of eva': None}, prepare=('Delete eva…', ('successor', ''))),
+    'enter_an_absence': Action('/oncall', ('Save',), ('eva is away', 'Away from'), {'absences': 1}, prepare=('Absence of eva…', ('end', 'SOON'))),
+    'change_a_schedule': Action(
+        '/oncall', ('Save',), ('db is saved',), {'repeat of db': 'never'}, prepare=('Change the schedule db', ('repeat', 'never')), repeated=UNKNOWN,
+        rival=lambda site: site.define_schedule('db', 'ann', repeat='5h'), rival_says=CONFLICT),
+    'take_over_a_shift': Action(
+        '/oncall', ('Take over',), ('eva takes over', 'End eva’s turn'), {'on call in db': 'eva', 'overrides': 1}, prepare=(('person', 'eva'), ('to', 'SOON')),
+        undo=True),
+    'end_a_cover': Action('/oncall', ('End eva’s turn', CONFIRM), ('The cover has ended',), {'on call in db': 'ann', 'overrides': None}, given=COVER),
+
+    'add_a_token': Action(
+        '/account', ('Create token',), ('The token ci is shown only now',), {'tokens': 1}, prepare=(('name', 'ci'), ('permission', 'read_api')), repeated=UNKNOWN),
+    'revoke_a_token': Action('/account', ('Revoke ci…', CONFIRM), ('ci is revoked',), {'tokens': None}, given=TOKEN),
+}
+
+
+def describe_alert(alert):
+    by, step = alert.get('by', {}), max((escalation['step'] for escalation in alert.get('escalation', [])), default=1)
+    return ''.join([alert['state'], f' by {by["name"]}' if by else '', f': {by["note"]}' if by.get('note') else '',
+                    f', handed to {alert["handover"]["to"]}' if 'handover' in alert else '', f', step {step}' if step > 1 else ''])
+
+
+class Actions(console_site.Site):
+    build, tests_per_part = BUILD, 10
+
+    def read_facts(self):
+        """Returns all that an action may change. A count of 0 is left out."""
+        def get(path):
+            return self.call('GET', path)
+        alerts, oncall = get('/alerts/events?state=free,taken,silenced')['events'], get('/oncall')
+        silences = [silence for silence in get('/alerts/silences')['silences'] if silence.get('kind') != 'on-it']
+        counts = collections.Counter({
+            'pages by hand': sum(alert.get('origin') == 'page' for alert in alerts), 'silences': len(silences), 'absences': len(oncall.get('absences', [])),
+            'overrides': sum(len(schedule['overrides']) for schedule in oncall['schedules']), 'tokens': len(get('/tokens')['tokens']),
+            'dead letters': len(get('/alerts/dead-letters')['dead-letters']),
+            'sent to hook': get('/alerts/deliveries?result=sent&handler=hook')['total']})
+        return {
+            **+counts,
+            **{f'alert {alert["tags"]["host"]}': describe_alert(alert) for alert in alerts if alert.get('task') == 'mem'},
+            **{f'end of {silence["comment"]}': silence['expires'][11:16] for silence in silences if silence.get('comment')},
+            **{f'rule {task["id"]}': task['status'] for task in get('/tasks?fields=status')['tasks']},
+            'limit': re.search(r'limit = (\S+)', get('/tasks/mem?script-format=raw')['script'])[1],
+            **{f'handler {r["topic"]}/{r["handler"]}': r.get('match') for r in get('/alerts/receivers')['receivers'] if r['topic'] in ('ops', 'lab')},
+            **{f'heartbeat {heartbeat["id"]}': heartbeat['interval'] for heartbeat in get('/alerts/heartbeats')['heartbeats']},
+            **{f'contacts of {person["id"]}': len(person['contacts']) for person in oncall['people']},
+            **{f'on call in {schedule["id"]}': ' '.join(schedule['on-call']) for schedule in oncall['schedules']},
+            'repeat of db': get('/oncall/schedules/db').get('repeat', ''),
+            **{f'login {user["name"]}': True for user in get('/users')['users']}}
+
+    def expect_facts(self, what, before, changes=None):
+        expected = {name: value for name, value in (before | (changes or {})).items() if value is not None}
+
+        def list_differences():
+            found = self.read_facts()
+            return {name: (found.get(name), expected.get(name)) for name in found | expected if found.get(name) != expected.get(name)}
+        wait_equal(f'{what}, the facts that differ from the expected ones', list_differences, {})
+
+    def begin(self, action):
+        """Brings a new site and the screen to the moment before the action, and returns the facts."""
+        self.start('[backtest]\nlow-priority = false\n')
+        if action.given:
+            action.given(self)
+        self.open(action.path)
+        soon = self.browser.eval('new Date(Date.now() + 3 * 864e5).toISOString().slice(0, 16)')
+        self.perform(*(step if isinstance(step, str) else (step[0], step[1].replace('SINK', self.sink.url).replace('SOON', soon)) for step in action.prepare))
+        self.wait_for_control(action.submit[0])
+        return self.read_facts()
+
+    def attempt(self, action, fault, *texts):
+        self.browser.eval(f'window.fault = "{fault}"')
+        self.perform(*action.submit)
+        self.sees(*texts)
+
+    def check_success(self, action):
+        before = self.begin(action)
+        self.attempt(action, '', *action.says)
+        self.expect_facts('after the action', before, action.changes)
+        self.assertEqual(self.browser.eval('!!document.querySelector(".toast button")'), action.undo, 'whether it offers an undo')
+        if action.undo:
+            self.perform('Undo')
+            self.sees('The change is undone')
+            self.expect_facts('after the undo', before)
+
+    def check_failures(self, action):
+        before = self.begin(action)
+        self.attempt(action, 'refuse', 'the disk is full')
+        self.assertEqual(self.browser.eval('document.querySelector(".toast").innerText'), '')
+        self.expect_facts('after a refusal', before)
+        self.attempt(action, 'lose', *UNKNOWN, 'does not answer')
+        self.expect_facts('after a lost response', before, action.changes)
+        self.attempt(action, '', *action.repeated or action.says)
+        self.browser.until('!pending.size && !document.body.innerText.includes("does not answer")', 10)
+        self.expect_facts('after the repetition', before, action.changes)
+
+    def check_second_user(self, action):
+        self.begin(action)
+        action.rival(self)
+        theirs = self.read_facts()
+        self.attempt(action, '', *action.rival_says)
+        self.expect_facts('after both have acted', theirs, action.rival_changes)
+
+    def check_spoilt_undo(self, action):
+        self.begin(action)
+        self.attempt(action, '', *action.says)
+        action.spoils_undo(self)
+        theirs = self.read_facts()
+        self.perform('Undo')
+        self.sees('Not undone')
+        self.expect_facts('after the refused undo', theirs)
+
+    def check_action(self, action):
+        """Most repetitions end like a first attempt, which then needs no check of its own."""
+        for check, applies in ((self.check_failures, True), (self.check_success, action.undo or action.repeated),
+                               (self.check_second_user, action.rival), (self.check_spoilt_undo, action.spoils_undo)):
+            if applies:
+                with self.subTest(check.__name__):
+                    check(action)
+                self.browser.open('about:blank')
+                self.doCleanups()
+
+
+for name, row in ACTIONS.items():
+    setattr(Actions, f'test_{name}', lambda self, row=row: self.check_action(row))
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1])
