@@ -1,6 +1,6 @@
 /* Reads what people have done about an alert from the history. Acknowledgements and handovers are silences
- * (alerts/silences/silence.h), which are deleted with their alerts. So history.c keeps the JSON text of each. An escalation
- * is recorded as a handover to the next step, under an ID that no stored handover has.
+ * (alerts/silences/silence.h), which are deleted with their alerts. So history.c keeps the JSON text of each. An
+ * escalation is recorded as a handover to the next step, under an ID that no stored handover has.
  *
  * Threads: a search is used by one thread. */
 #ifndef KAP_HISTORY_RESPONSES_H

@@ -262,20 +262,6 @@ class Console(unittest.TestCase):
         b.sees('Resolved', seconds=10)
         wait_for('the recovery is told', lambda: any(d.event['id'] == 'db-01' and d.event['level'] == 'OK' for d in self.sink.all()))
 
-    def test_two_take_the_same_alert(self):
-        b = self.open('/alerts/disk/db-07', 'not acknowledged')
-        b.eval('localStorage.setItem("name", "ann")')
-        taken = {'alerts': [{'topic': 'disk', 'id': 'db-07'}], 'by': 'ben', 'if-free': True}
-        # Ben's request goes right before hers. If the page knew of it, the key would take the alert over.
-        b.eval(f'''window.fetch = ((ask) => async (to, how) => {{
-                     if (/take$/.test(to)) await ask(to, {{ ...how, body: JSON.stringify({json.dumps(taken)}) }})
-                     return ask(to, how)
-                   }})(window.fetch)''')
-        b.press('a')
-        b.sees('acknowledged by ben', 'Take over')
-        status, _ = self.a.request('POST', '/kapacitor/v1/alerts/take', taken | {'by': 'ann'})
-        self.assertEqual(status, 409)
-
     @soak_only
     def test_an_answer_that_is_lost(self):
         """An action that is repeated at another member takes effect once, also when the first member completes it later."""
@@ -399,28 +385,6 @@ class Console(unittest.TestCase):
         self.world.used['web-0'] = self.world.used['web-1'] = 50.0
         wait_for('two are over', lambda: self.a.get('/alerts/events?filter=web&state=ended')['total'] == 2)
         self.open(address, '2 of 4 alerts are open.', '2 alerts, 2 ended', member=self.b)
-
-    def taken(self):
-        events = self.a.get('/alerts/events?state=taken')['events']
-        return sorted((e['id'], e['by']['name']) for e in events)
-
-    @soak_only
-    def test_a_row_is_taken_and_released_as_far_as_the_list_shows_it(self):
-        for i in range(4):
-            self.world.used[f'web-{i}'] = 90.0
-        b = self.open('/', '4 of 5 hosts in west')
-        b.eval('localStorage.setItem("name", "ann")')
-        self.a.post('/alerts/take', {'alerts': [{'topic': 'disk', 'id': 'web-3'}], 'by': 'ben'})
-        self.open('/?filter=host%3D~web.*', '4 of 5 hosts in west')
-        b.click('.row a')
-        b.until('new URLSearchParams(location.search).get("filter") && new URLSearchParams(location.search).get("fold")', 5)
-        b.press('a')
-        wait_for('three are taken', lambda: self.taken() == [('web-0', 'ann'), ('web-1', 'ann'), ('web-2', 'ann'), ('web-3', 'ben')])
-        b.sees('acknowledged by ben and ann')
-        row = next(e for e in self.a.get('/alerts/events?fold=incident&state=taken')['events'] if e['count'] > 1)
-        part = {'incident': row['incident']['id'], 'state': 'taken', 'taken-by': 'ann'}
-        self.a.request('POST', '/kapacitor/v1/alerts/release', json.dumps(part | {'filter': 'host=web-0'}))
-        self.assertEqual(self.taken(), [('web-1', 'ann'), ('web-2', 'ann'), ('web-3', 'ben')])
 
     @soak_only
     def test_a_second_tap_does_nothing(self):

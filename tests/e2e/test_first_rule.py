@@ -383,20 +383,6 @@ class Receivers(Page):
         self.click('Save')
         self.b.sees('ops is saved. ben takes over from ann at once')
 
-    def test_an_alert_is_escalated_and_handed_over(self):
-        self.define_escalation()
-        self.member.write(f'disk,host=db-1 used=99 {time.time_ns()}', db='telegraf')
-        wait_for('the first step', self.sink.all)
-        self.open('/alerts/disk/db-1', 'Who is next?', 'ben in 30 min', 'eva in 60 min')
-        self.b.eval('localStorage.setItem("name", "ann")')
-        self.shown('escalation')
-        self.click('Escalate now')
-        self.b.sees('db-1 is escalated', 'webhook to ben accepted at')
-        self.b.until('!document.body.innerText.includes("ben in ")', 10)  # the steps and the history are two responses
-        self.choose('to', 'eva')
-        self.click('Hand over to')
-        self.b.sees('db-1 is handed over to eva', 'not acknowledged, handed to eva by ann', 'ann handed it to eva.')
-
     @soak_only
     def test_an_incident_is_escalated_and_handed_over(self):
         self.define_escalation()

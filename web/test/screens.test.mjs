@@ -85,3 +85,8 @@ test('an alert about a member has its name', () => {
   assert.equal(getAlertName({ title: '10.0.0.30 is down' }), '10.0.0.30 is down')
   assert.equal(getAlertSummary({ summary }), 'It has been down for 50s: it does not answer')
 })
+
+test('members on one host are told apart by their ports', () => {
+  rememberMembers([1, 2].map((n) => ({ id: `${n}`, name: 'lab', 'api-address': `lab:${n}9092`, 'rpc-address': `lab:${n}9091` })))
+  assert.equal(getAlertName({ title: 'lab:29091 is down' }), 'lab:29092 is down')
+})

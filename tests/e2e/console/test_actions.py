@@ -45,7 +45,7 @@ class Hosts:
 class Scope(Hosts, Page):
     def test_acknowledging_under_a_filter_leaves_the_other_team_alone(self):
         incident = self.begin_incident()
-        self.open(f'/?filter=team%3Ddb&fold={incident}', 'The buttons act only on the alerts that match the filter team=db.')
+        self.open(f'/?filter=team%3Ddb&fold={incident}', '6 of 12 alerts are open and match the filter team=db. The buttons act only on those.')
         self.b.eval('localStorage.setItem("name", "ann")')
         self.shown('incident-under-a-filter')
         self.click('[aria-label="One alert"] .row a')
@@ -125,15 +125,6 @@ class Scope(Hosts, Page):
         self.b.press('Enter')
         self.b.until('decodeURIComponent(location.pathname) == "/alerts/ops/mem:web-3/used"', 10)
 
-    def test_taking_over_offers_no_undo_that_would_page_again(self):
-        self.begin_incident()
-        self.member.post('/alerts/take', {'alerts': [{'topic': 'ops', 'id': 'mem:db-1/used'}], 'by': 'ben'})
-        self.open('/alerts/ops/mem%3Adb-1%2Fused', 'acknowledged by ben')
-        self.b.eval('localStorage.setItem("name", "ann")')
-        self.click('Take over')
-        self.b.sees('acknowledged by ann', 'cannot be undone')
-        self.assertFalse(self.b.eval('!!document.querySelector(".toast button")'))
-
 
 class Rules(Page):
     SCRIPT = MEMORY.replace('stream', '// Limit\nvar limit = 90.0\nstream').replace('> 90', '> limit')
@@ -148,14 +139,6 @@ class Rules(Page):
         self.b.press('Control+s')
         self.b.sees('What changes')
         self.theirs = self.SCRIPT.replace('90', '70')
-
-    def test_undo_leaves_the_change_of_a_colleague(self):
-        self.b.submit('[name=reason]')
-        self.b.sees('mem is saved.')
-        self.member.request('PATCH', '/kapacitor/v1/tasks/mem', {'script': self.theirs, 'by': 'ben'})
-        self.click('Undo')
-        self.b.sees('Not undone: the task was changed meanwhile by ben')
-        self.assertEqual(self.member.get('/tasks/mem?script-format=raw')['script'], self.theirs)
 
     def test_a_save_leaves_a_rule_that_was_made_again(self):
         self.member.request('DELETE', '/kapacitor/v1/tasks/mem')

@@ -6,14 +6,16 @@ usage: test_every_action.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
 """
 import collections
 import dataclasses
+import datetime
 import re
 import sys
+import time
 import unittest
 from collections.abc import Callable
 
 import console_site
 from console_site import DB, MEMORY
-from cluster import wait_equal, wait_for
+from cluster import soak_only, wait_equal, wait_for
 from test_console import BUILD
 
 
@@ -81,6 +83,8 @@ def delete_dead_letter(site):
 ALERT, INCIDENT, HANDLER = '/alerts/ops/mem:db-1', '/?filter=team%3Ddb&fold=INCIDENT', '/notifications?topic=lab&handler=hook'
 CONFIRM = '.prompt .primary'
 CONFLICT, UNKNOWN = ('Somebody else has changed',), ('The outcome is unknown',)
+NTFY = [{'kind': 'ntfy', 'options': {'topic': topic}} for topic in 'ab']
+AWAY = call('POST', '/oncall/absences', {'person': 'ann', 'to': datetime.datetime.fromtimestamp(time.time() + 86400, datetime.UTC).isoformat()})
 TOKEN = call('POST', '/tokens', {'name': 'ci', 'permissions': ['read_api']}, 'ann')
 COVER = call('POST', '/oncall/overrides', {'id': 'cover', 'schedule': 'db', 'person': 'eva', 'to': '2200-01-01T00:00:00Z'})
 
@@ -113,6 +117,7 @@ ACTIONS = {
         INCIDENT, ('End…', CONFIRM), ('You ended 6 alerts',), set_alerts(None), repeated=UNKNOWN,
         rival=take('db-0'), rival_says=('You ended 5 alerts',), rival_changes=set_alerts(None, DB[1:])),
     'retire_a_host': Action(ALERT, ('Retire db-1',), ('You retired db-1',), set_alerts(None, ['db-1']), prepare=('Retire…',)),
+    'send_a_test_page': Action('/setup', ('Send a test page',), ('End the test',), {'pages by hand': 1}),
     'page_somebody': Action(
         '/', ('Raise the alert',), ('You raised the alert',), {'pages by hand': 1}, prepare=('Page…', ('message', 'Orders fail'))),
 
@@ -156,7 +161,7 @@ ACTIONS = {
         repeated=UNKNOWN, rival=define_handler('team=web', 'PUT', '/hook'), rival_says=CONFLICT),
     'delete_a_handler': Action(
         HANDLER, ('Delete…', CONFIRM), ('hook is deleted',), {'handler lab/hook': None}, given=define_handler('team=db'), prepare=(('match', ''),),
-        rival=define_handler('team=web', 'PUT', '/hook'), rival_says=CONFLICT),
+        repeated=UNKNOWN, rival=define_handler('team=web', 'PUT', '/hook'), rival_says=CONFLICT),
     'send_a_dead_letter': Action(
         '/notifications', ('Send 1 again',), ('1 notification sent again',), {'dead letters': None, 'sent to hook': 1}, given=make_dead_letter,
         repeated=('already sent or removed',), rival=delete_dead_letter, rival_says=('0 notifications sent again',)),
@@ -174,24 +179,46 @@ ACTIONS = {
 
     'add_a_contact': Action(
         '/oncall', ('Save',), ('eva is saved',), {'contacts of eva': 2}, prepare=('New person or contact…', ('id', 'eva'), ('kind', 'post'), ('url', 'SINK/other')),
-        rival=call('POST', '/oncall/people', {'id': 'eva', 'contacts': [{'kind': 'ntfy', 'options': {'topic': topic}} for topic in 'ab']}),
+        rival=call('POST', '/oncall/people', {'id': 'eva', 'contacts': NTFY}),
         rival_says=('eva is saved',), rival_changes={'contacts of eva': 3}),
     'add_a_login': Action(
         '/oncall', ('Save',), ('eva can sign in',), {'login eva': True}, prepare=('Login for eva…', ('login-password', 'another-secret')), repeated=UNKNOWN),
+    'add_a_person': Action(
+        '/oncall', ('Save',), ('dan is saved',), {'contacts of dan': 1}, prepare=('New person or contact…', ('id', 'dan'), ('kind', 'post'), ('url', 'SINK'))),
+    'delete_a_contact': Action(
+        '/oncall', ('Delete…', CONFIRM), ('eva/ntfy is deleted',), {'contacts of eva': 1}, prepare=('[aria-label^="Change eva/ntfy"]', ('match', '')),
+        given=lambda site: site.call('POST', '/oncall/people', {'id': 'eva', 'contacts': [{'kind': 'post', 'options': {'url': site.sink.url}}, NTFY[0]]}),
+        repeated=UNKNOWN),
     'delete_a_person': Action('/oncall', ('Delete eva',), ('eva is deleted',), {'contacts of eva': None}, prepare=('Delete eva…', ('successor', ''))),
     'enter_an_absence': Action('/oncall', ('Save',), ('eva is away', 'Away from'), {'absences': 1}, prepare=('Absence of eva…', ('end', 'SOON'))),
+    'cover_an_absence': Action(
+        '/oncall', ('Cover 1 shift',), ('eva takes over',), {'on call in db': 'eva', 'overrides': 1}, given=AWAY, prepare=('Open shifts…', ('substitute', 'eva'))),
+    'end_an_absence': Action('/oncall', ('End the absence…', CONFIRM), ('The absence of ann is deleted',), {'absences': None, 'on call in db': 'ann'}, given=AWAY),
+    'add_a_schedule': Action(
+        '/oncall', ('Save',), ('lab is saved',), {'on call in lab': 'eva'}, prepare=('New schedule…', ('id', 'lab'), ('people', 'eva')), repeated=UNKNOWN,
+        rival=lambda site: site.define_schedule('lab', 'ben'), rival_says=('There is a schedule lab already',)),
+    'delete_a_schedule': Action(
+        '/oncall', ('Delete…', CONFIRM), ('lab is deleted',), {'on call in lab': None}, given=lambda site: site.define_schedule('lab', 'eva'),
+        prepare=('Change the schedule lab',), repeated=UNKNOWN, rival=lambda site: site.define_schedule('lab', 'ben'), rival_says=CONFLICT),
     'change_a_schedule': Action(
         '/oncall', ('Save',), ('db is saved',), {'repeat of db': 'never'}, prepare=('Change the schedule db', ('repeat', 'never')), repeated=UNKNOWN,
         rival=lambda site: site.define_schedule('db', 'ann', repeat='5h'), rival_says=CONFLICT),
     'take_over_a_shift': Action(
         '/oncall', ('Take over',), ('eva takes over', 'End eva’s turn'), {'on call in db': 'eva', 'overrides': 1}, prepare=(('person', 'eva'), ('to', 'SOON')),
         undo=True),
+    'cover_a_shift': Action(
+        '/oncall', ('Cover the shift',), ('eva takes over',), {'on call in db': 'eva', 'overrides': 1},
+        prepare=('.weeks li[title^="ann:"] button', ('substitute', 'eva')), undo=True),
     'end_a_cover': Action('/oncall', ('End eva’s turn', CONFIRM), ('The cover has ended',), {'on call in db': 'ann', 'overrides': None}, given=COVER),
 
     'add_a_token': Action(
         '/account', ('Create token',), ('The token ci is shown only now',), {'tokens': 1}, prepare=(('name', 'ci'), ('permission', 'read_api')), repeated=UNKNOWN),
+    'extend_a_token': Action('/account', ('Extend ci…', ('.prompt input', '200d'), CONFIRM), ('ci is valid for 200d',), {}, given=TOKEN),
     'revoke_a_token': Action('/account', ('Revoke ci…', CONFIRM), ('ci is revoked',), {'tokens': None}, given=TOKEN),
 }
+
+# These share most of their code with other actions, so only the soak spends time on them.
+RARE = re.compile('token|login|heartbeat|absence|dead_letter|schedule|person|test_page|delete_a|enable|add_a_handler|a_cover|cover_a|add_a_rule')
 
 
 def describe_alert(alert):
@@ -300,7 +327,9 @@ class Actions(console_site.Site):
 
 
 for name, row in ACTIONS.items():
-    setattr(Actions, f'test_{name}', lambda self, row=row: self.check_action(row))
+    def test(self, row=row):
+        self.check_action(row)
+    setattr(Actions, f'test_{name}', soak_only(test) if RARE.search(name) else test)
 
 if __name__ == '__main__':
     unittest.main(argv=sys.argv[:1])

@@ -12,7 +12,7 @@ import unittest
 
 import console_site
 from console_site import DB, MEMORY, PASSWORD
-from cluster import wait_equal, wait_for
+from cluster import soak_only, wait_equal, wait_for
 from prometheus_site import NodeExporter, Prometheus
 from test_console import BUILD
 
@@ -54,13 +54,14 @@ class Screens(console_site.Site):
         self.browser.screen(1280, 800, False)
         self.check_screens('laptop')
 
+    @soak_only
     def test_on_a_phone_in_dark_colours(self):
         self.browser.screen(390, 844, True)
         self.check_screens('phone')
 
 
 class Explanations(console_site.Site):
-    build = BUILD
+    build, tests_per_part = BUILD, 7
 
     def test_an_incident_counts_each_alert_once_and_at_its_level(self):
         self.start()
@@ -82,11 +83,36 @@ class Explanations(console_site.Site):
         self.start()
         self.assertEqual([hand_over('db-0'), hand_over(*DB)], [None, 'eva'])
         wait_for('it waits', lambda: self.call('GET', '/alerts/events/ops/mem:db-0')['escalation'][0]['paused'])
-        self.open('/alerts/ops/mem:db-0', 'The escalation of db waits for eva, and goes on')
-        self.open('/alerts/ops/mem:web-0')
+        self.open('/alerts/ops/mem:db-0', 'not acknowledged, handed to eva by ben', 'ben handed it to eva.', 'The escalation of db waits for eva, and goes on')
+        self.open('/alerts/ops/mem:web-0', 'step 2 of web', 'step 3 of web')
         self.perform('Escalate now')
-        self.sees('ann escalated it.')
+        self.sees('mem:web-0 is escalated', 'ann escalated it.')
+        self.assertNotIn('step 2 of web', self.browser.text())
         self.assertEqual(self.call('GET', '/alerts/history?event=mem:web-1')['responses'], [])
+
+    def test_a_disabled_rule_promises_no_page_and_a_retry_has_its_cause(self):
+        self.start()
+        self.call('PATCH', '/tasks/mem', {'status': 'disabled'})
+        wait_for('it has no next step', lambda: not any(e['next'] for e in self.call('GET', '/alerts/events/ops/mem:db-0').get('escalation', [])))
+        self.sink.status = 500
+        self.call('POST', '/alerts/topics/lab/handlers', {'id': 'hook', 'kind': 'post', 'options': {'url': self.sink.url}})
+        self.call('POST', '/alerts/raise', {'topic': 'lab', 'message': 'Orders fail'})
+        wait_for('it has failed', lambda: any(d.get('error') for d in self.call('GET', '/alerts/deliveries?handler=hook')['deliveries']))
+        self.open('/notifications', 'Pending')
+        self.perform('Orders fail')
+        self.sees('What went wrong')
+
+    def test_a_second_test_page_that_is_ended_does_not_undo_the_first(self):
+        self.start()
+        for is_answered in True, False:
+            alert = self.call('POST', '/alerts/raise', {'topic': 'schedule:db', 'message': 'Test', 'labels': {'test_page': 'true'}})
+            target = {'alerts': [{'topic': alert['topic'], 'id': alert['id']}]}
+            wait_for('it is sent', lambda alert=alert: self.call('GET', f'/alerts/deliveries?result=sent&event={alert["id"]}')['total'])
+            if is_answered:
+                self.call('POST', '/alerts/take', target)
+            self.call('POST', '/alerts/end-raised', target)
+        wait_equal('their history', lambda: self.call('GET', '/alerts/history?filter=test_page=true')['total'], 4)
+        self.open('/setup', 'By ben')
 
     def test_a_draft_outlasts_a_look_at_the_versions_and_a_deleted_rule_is_gone(self):
         self.start()

@@ -8,6 +8,7 @@ import { EmptyState } from '../components/empty_state'
 import { useTitle } from '../components/page_title'
 import { Section } from '../components/section'
 import { showMessage } from '../components/toast'
+import { handleSubmit } from '../lib/submit'
 import { TokensSection } from './tokens'
 
 const PASSWORD_FIELDS = [
@@ -36,11 +37,7 @@ function PasswordSection() {
       <form
         class="section form-fields"
         style={{ gridTemplateColumns: 'minmax(0, 26rem)' }}
-        onSubmit={(event) => {
-          const form = event.currentTarget
-          event.preventDefault()
-          runAction(() => changePassword(form))
-        }}
+        onSubmit={handleSubmit((form) => runAction(() => changePassword(form)))}
       >
         {PASSWORD_FIELDS.map(([name, label, autocomplete]) => (
           <label key={name} class="labelled">

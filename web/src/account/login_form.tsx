@@ -12,6 +12,7 @@ import { LevelIcon } from '../components/level_icon'
 import { ExternalLink } from '../components/links'
 import { useTitle } from '../components/page_title'
 import { formatTime, toServerTime } from '../lib/format'
+import { handleSubmit } from '../lib/submit'
 import { focusElement } from '../lib/viewport'
 
 const FirstAdminHelp = ({ onSignIn }: { onSignIn: () => void }) => (
@@ -46,13 +47,7 @@ export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
   }
   if (currentUser.value?.['has-admin'] === false && !wasSignedIn && !hasLogin) return <FirstAdminHelp onSignIn={() => setHasLogin(true)} />
   return (
-    <form
-      class="login-form"
-      onSubmit={(event) => {
-        event.preventDefault()
-        runAction(signIn)
-      }}
-    >
+    <form class="login-form" onSubmit={handleSubmit(() => runAction(signIn))}>
       <h1>Sign in</h1>
       <p class="muted">
         {mayRead

@@ -12,6 +12,7 @@ import { Section } from '../components/section'
 import { showMessage } from '../components/toast'
 import { copyToClipboard } from '../lib/clipboard'
 import { buildPath } from '../lib/router'
+import { handleSubmit } from '../lib/submit'
 
 type Token = Schemas['Token']
 
@@ -59,11 +60,7 @@ function NewTokenForm({ user, onCreated }: { user: CurrentUser; onCreated: (toke
     <form
       class="section form-fields"
       style={{ gridTemplateColumns: 'minmax(0, 26rem)' }}
-      onSubmit={(event) => {
-        const form = event.currentTarget
-        event.preventDefault()
-        runAction(() => create(form))
-      }}
+      onSubmit={handleSubmit((form) => runAction(() => create(form)))}
     >
       <label class="labelled">
         Name of a new token

@@ -21,15 +21,14 @@ export function useAction(): [RunAction, ApiError | undefined] {
       await action().catch(requireLoginOn401)
       refetch()
     } catch (caught) {
-      const { status, message } = caught as ApiError
-      const isRefused = status >= 400 && status < 500
-      if (isRefused && error?.isOutcomeUnknown) {
+      const { status = 400, message, isOutcomeUnknown } = caught as ApiError
+      if (error?.isOutcomeUnknown && !isOutcomeUnknown) {
         // The unanswered attempt may be the cause. A message says so too, because the button and its banner may then disappear.
-        const text = `The repetition is refused: ${message.replace(/\.$/, '')}.`
+        const text = `The repetition has failed: ${message.replace(/\.$/, '')}.`
         setError(new ApiError(status, text, true))
         showMessage(`The outcome is unknown. ${text} The first attempt may have taken effect.`)
       } else setError(caught as ApiError)
-      if (isRefused) refetch() // The screen then shows what has changed meanwhile.
+      if (status >= 400 && status <= 500) refetch() // The screen then shows what has changed meanwhile.
     }
     noteActionEnded()
     isRunning.current = false

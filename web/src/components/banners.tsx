@@ -13,7 +13,7 @@ import { scrollIntoView } from '../lib/viewport'
 import { Button } from './button'
 import { LevelIcon } from './level_icon'
 
-const isUnanswered = ({ isOutcomeUnknown, status }: ApiError): boolean => isOutcomeUnknown && (!status || status >= 500)
+const isUnanswered = ({ isOutcomeUnknown, status }: ApiError): boolean => isOutcomeUnknown && [0, 502, 504].includes(status)
 
 /* Shows the message of a failed request. A status of 500 or more is shown too, because it may come from a proxy. If the outcome
  * is unknown, it offers the other members, because a dialog may cover the connection banner. */

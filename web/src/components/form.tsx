@@ -5,6 +5,7 @@ import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hook
 import { ApiError, request } from '../api/client'
 import { useAction } from '../api/use_action'
 import { createStore } from '../lib/store'
+import { handleSubmit } from '../lib/submit'
 import { ErrorBanner } from './banners'
 import { Button } from './button'
 import { Dialog } from './dialog'
@@ -68,10 +69,7 @@ export function FormDialog(props: {
         ref={form}
         class="padded form-fields"
         onInput={(event) => (event.target as HTMLInputElement).name === fieldError.value?.field && fieldError.set(undefined)}
-        onSubmit={(event) => {
-          event.preventDefault()
-          runAction(props.onSubmit)
-        }}
+        onSubmit={handleSubmit(() => runAction(props.onSubmit))}
       >
         <h2 class="headline">{props.title}</h2>
         {isReady && (

@@ -2,6 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import { createStore } from '../lib/store'
+import { handleSubmit } from '../lib/submit'
 import { Dialog } from './dialog'
 
 interface PromptRequest {
@@ -38,13 +39,7 @@ export function PromptDialog() {
   }
   return (
     <Dialog label={prompt.title} onClose={() => finish()}>
-      <form
-        class="padded prompt"
-        onSubmit={(event) => {
-          event.preventDefault()
-          finish(text.trim())
-        }}
-      >
+      <form class="padded prompt" onSubmit={handleSubmit(() => finish(text.trim()))}>
         {prompt.isYesOrNo ? (
           <b>{prompt.title}</b>
         ) : (

@@ -12,7 +12,7 @@ function describeResult(delivery: Delivery) {
   if (isReceipt(delivery)) return delivery.state === 'sent' ? 'reached' : 'not reached'
   return delivery.state === 'sent'
     ? `${(delivery.attempts ?? 1) > 1 ? `${delivery.attempts} tries, ` : ''}${formatLatency(delivery.duration)}`
-    : (delivery.status ?? delivery.state)
+    : (delivery.status ?? delivery.state.replace('given-up', 'failed'))
 }
 
 /* The topic "kapacitor" has the server's own problems, whose messages begin with the address of a member. */

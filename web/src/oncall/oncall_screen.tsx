@@ -15,6 +15,7 @@ import { useTitle } from '../components/page_title'
 import { confirmAction } from '../components/prompt'
 import { Section } from '../components/section'
 import { formatDuration, formatList, now, pluralize } from '../lib/format'
+import { handleSubmit } from '../lib/submit'
 import { PeopleSection } from './people'
 import { ScheduleDialog } from './schedule_dialog'
 import { STEP_NAMES } from './schedule_draft'
@@ -40,14 +41,7 @@ function OverrideForm({ schedule, people, zone }: { schedule: Schedule; people: 
     form.current?.reset()
   }
   return (
-    <form
-      ref={form}
-      class="section"
-      onSubmit={(event) => {
-        event.preventDefault()
-        runAction(save)
-      }}
-    >
+    <form ref={form} class="section" onSubmit={handleSubmit(() => runAction(save))}>
       <h2>
         <span>
           Somebody else takes over <span class="muted">times in {zone.name}</span>

@@ -12,6 +12,7 @@ import { type Finding, Warnings } from '../components/validation'
 import { confirmPageEffects } from '../handlers/page_effects'
 import { formatAge } from '../lib/format'
 import { buildPath, navigate, route } from '../lib/router'
+import { handleSubmit } from '../lib/submit'
 import { NoHandlerWarning } from './notify_section'
 import { createHandler, type PagingHandler, proposeHandler } from './paging'
 import type { Rule, Version } from './values/rule_values'
@@ -178,13 +179,7 @@ export function ReviewPane({
         <NewScript name={name} script={rule.script} summary={summary} />
       )}
       {!conflictingVersion && (
-        <form
-          class="section"
-          onSubmit={(event) => {
-            event.preventDefault()
-            runAction(save)
-          }}
-        >
+        <form class="section" onSubmit={handleSubmit(() => runAction(save))}>
           <ReasonField note={note} onChange={setNote} />
           {id && <p class="muted">The task is reloaded. Nodes that do not change keep their state.</p>}
           <ErrorBanner error={error} title="Not saved." />

@@ -8,7 +8,7 @@ import { useLoaded } from '../api/use_loaded'
 import { useResponse } from '../api/use_response'
 import { Plot } from '../charts/plot'
 import { ErrorBanner } from '../components/banners'
-import { formatDuration, formatNumber, formatTime, HOUR, now } from '../lib/format'
+import { formatDuration, formatNumber, formatTime, HOUR, LEVELS, now } from '../lib/format'
 import { route } from '../lib/router'
 import type { RuleCondition } from '../rules/promql/present_values'
 import { AlertField, findEvent, updateQuery } from './evaluation'
@@ -19,6 +19,7 @@ interface PrometheusRule {
   name: string
   query: string
   duration: number
+  labels?: Labels
   lastError?: string
   alerts: { labels: Labels; state: 'pending' | 'firing'; activeAt: string; value: string }[]
 }
@@ -84,7 +85,8 @@ function ExpressionPlot({ task, rule, condition }: { task: string; rule: Prometh
     Object.entries(labels).every(([name, value]) => wanted.includes(`${name}=${JSON.stringify(value)}`))
   const name = wanted ? findEvent(names, wanted, false) : names[0]
   const series = range?.series[names.indexOf(name ?? '')] ?? range?.series.find(hasAllLabels)
-  const limits = condition?.operator ? [{ level: 'CRITICAL', op: condition.operator, value: Number(condition.limit) }] : []
+  const level = LEVELS.find((level) => level === rule.labels?.severity?.toUpperCase()) ?? 'CRITICAL'
+  const limits = condition?.operator ? [{ level, op: condition.operator, value: Number(condition.limit) }] : []
   const evaluation = range && series && ({ ...toEvaluation(range.times, series), limits } as Evaluation)
   return (
     <>

@@ -1,6 +1,7 @@
 /* The screen of one task: its pipeline, and why it has or has not alerted. */
 
 import { useEffect } from 'preact/hooks'
+import { countOpen } from '../alerts/list/headline'
 import { deleteResource, request } from '../api/client'
 import { mayChange } from '../api/session'
 import type { AlertList, Explanation, Task } from '../api/types'
@@ -32,7 +33,7 @@ function useSummary(id: string, series: number): string {
     ?.tasks[0]
   const memberCount = useMembers()?.length ?? 0
   const counts = useResponse<AlertList>(`/alerts/events?${new URLSearchParams({ task: id, limit: '1' })}`, 'alerts silences').value?.counts
-  const open = counts ? LEVELS.reduce((sum, l) => sum + counts.free[l] + counts.taken[l], 0) : 0
+  const open = LEVELS.reduce((sum, level) => sum + countOpen(counts, level), 0)
   const runningCount = placement?.members.length ?? 0
   return [
     runningCount === memberCount

@@ -180,8 +180,10 @@ void kap_listed_alert_init(struct kap_listed_alert *a, const struct kap_active_a
                                     .note = KAP_STR("") };
 }
 
-/* Adds the delivery results and the escalations of one row to its alert. */
-static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o, struct kap_arena *arena)
+/* Adds the delivery results and the escalations of one row to its alert. An escalation takes no step while its task is
+ * stopped, so it is listed as paused. */
+static void add_row(const struct kap_topics *ts, struct kap_listed_alert *a, const struct kap_active_alert *o,
+                    struct kap_arena *arena)
 {
     if (o->level == a->level)
         a->changed_ns = KAP_MAX(a->changed_ns, kap_alert_timestamps_latest(&o->timestamps));
@@ -200,10 +202,14 @@ static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o
         const struct kap_escalation *e = &o->escalations[i];
         a->escalations = KAP_ARENA_GROW(arena, a->escalations, a->nescalations);
         a->escalations[a->nescalations++] = (struct kap_listed_escalation){
-            o->topic->name, e->schedule,
-            e->round,       e->step,
-            e->round_ns,    e->round_ns + e->steps_ms[e->step] * KAP_MS,
-            e->is_paused,   e->is_only_acknowledged
+            .topic = o->topic->name,
+            .schedule = e->schedule,
+            .round = e->round,
+            .step = e->step,
+            .round_ns = e->round_ns,
+            .step_ns = e->round_ns + e->steps_ms[e->step] * KAP_MS,
+            .is_paused = e->is_paused || kap_rule_is_stopped(ts, o->rule),
+            .is_only_acknowledged = e->is_only_acknowledged
         };
     }
 }
@@ -243,7 +249,7 @@ static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to
     for (size_t i = 0; i < n; i++) {
         topics[i] = rows[i]->topic->name;
         levels[i] = rows[i]->level != KAP_LEVEL_OK && kap_rows_are_parts(o, rows[i]) ? rows[i]->level : o->level;
-        add_row(&c->alert, rows[i], to->arena);
+        add_row(ts, &c->alert, rows[i], to->arena);
     }
     combine_parts(&c->alert, rows, n);
     if (o->past_ack) {

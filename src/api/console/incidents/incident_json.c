@@ -204,8 +204,8 @@ static void write_timeline_line(const struct transition *v, size_t n, enum kap_l
     kap_json_object_end(j);
 }
 
-/* Returns how many transitions share their lines with `v[0]`: the consecutive ones of the same kind within LINE_SPAN_NS of
- * it. */
+/* Returns how many transitions share their lines with `v[0]`: the consecutive ones of the same kind within LINE_SPAN_NS
+ * of it. */
 static size_t count_together(const struct transition *v, size_t n)
 {
     size_t i = 1;

@@ -76,7 +76,8 @@ struct entry {
     char incident[KAP_INCIDENT_ID_LEN + 1];
     /* When the first and the last successful delivery ended. */
     int64_t first_ns, last_ns;
-    /* Number of messages sent, of pages among them, of distinct alerts in them, and of deliveries that were given up. */
+    /* Number of messages sent, of pages among them, of distinct alerts in them, and of deliveries that were given up.
+     */
     size_t messages, pages, alerts, failed;
 };
 

@@ -10,6 +10,7 @@ import { pluralize } from '../../lib/format'
 import { buildPath, route } from '../../lib/router'
 import { getAlertName } from '../alert_names'
 import { getRowKey } from '../alert_urls'
+import { countTargets } from '../list/headline'
 
 /* Returns the part of a request that selects a row's alerts. For an incident, these are only the alerts that pass the list's filter. */
 export function buildAlertSelector(alert: AlertRow) {
@@ -19,12 +20,8 @@ export function buildAlertSelector(alert: AlertRow) {
 }
 
 /* Names the alerts that buildAlertSelector() selects. For an incident it gives their number, by default as the row has it. */
-export function describeTargets(alert: AlertRow, count?: number): string {
-  if (!isIncidentRow(alert) || !alert.incident) return getAlertName(alert)
-  const { open, acknowledged, silenced } = alert.incident
-  count ??= { free: open - acknowledged - silenced, taken: acknowledged, silenced, ended: 0 }[alert.state]
-  return `${pluralize(count, 'alert')} of ${getAlertName(alert)}`
-}
+export const describeTargets = (alert: AlertRow, count = countTargets(alert)): string =>
+  isIncidentRow(alert) ? `${pluralize(count, 'alert')} of ${getAlertName(alert)}` : getAlertName(alert)
 
 /* Two users can acknowledge an alert at the same moment on different members. The later one wins, so the other gets a message. */
 async function warnIfTakenOver(acknowledgements: Silence[], by: string): Promise<void> {

@@ -24,7 +24,7 @@ import { getReceiverName } from '../alert_names'
 import { getScopeSearch } from '../alert_urls'
 import { formatAlertName, quoteNote } from '../history_texts'
 import { AlertRows } from '../list/alert_rows'
-import { describeAcknowledgedShare } from '../list/headline'
+import { countTargets, describeAcknowledgedShare } from '../list/headline'
 import { AlertTitle, BackToAlerts } from './alert_pane'
 import { RunbookLink } from './description'
 import { EscalationSection } from './escalation_section'
@@ -116,9 +116,9 @@ function describeOpenShare({ open, silenced }: { open: number; silenced: number 
 function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[] }) {
   const [runAction, error] = useAction()
   const isMine = !!alert.by && alert.by.name === getUserName()
-  const { open = 1, acknowledged = 0, silenced = 0 } = alert.count > 1 ? (alert.incident ?? {}) : {}
+  const open = alert.count > 1 ? (alert.incident?.open ?? 1) : 1
   const canNameAll = alerts.length === open && open <= MAX_SILENCED_BY_ID
-  const acknowledgeLabel = alert.state === 'free' ? `Acknowledge ${pluralize(open - acknowledged - silenced, 'alert')}` : 'Acknowledge'
+  const acknowledgeLabel = alert.state === 'free' ? `Acknowledge ${pluralize(countTargets(alert), 'alert')}` : 'Acknowledge'
   return (
     <>
       <div class="actions action-bar">

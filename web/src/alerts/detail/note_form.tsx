@@ -3,18 +3,13 @@
 import { useState } from 'preact/hooks'
 import type { AlertRow } from '../../api/types'
 import type { RunAction } from '../../api/use_action'
+import { handleSubmit } from '../../lib/submit'
 import { acknowledge } from '../actions/acknowledge'
 
 export function NoteForm({ alert, runAction }: { alert: AlertRow; runAction: RunAction }) {
   const [note, setNote] = useState('')
   return (
-    <form
-      class="note-form"
-      onSubmit={(event) => {
-        event.preventDefault()
-        runAction(() => acknowledge([alert], note).then(() => setNote('')))
-      }}
-    >
+    <form class="note-form" onSubmit={handleSubmit(() => runAction(() => acknowledge([alert], note).then(() => setNote(''))))}>
       <input
         class="field"
         aria-label="Note"

@@ -15,7 +15,10 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
     'alerts deliveries silences handlers'
   )
   if (!value) return null
-  // A receiver without a time was not notified.
+  // A receiver without a time was not notified. A contact may be in several steps, and is listed once.
+  const notified = new Map(
+    value.receivers.filter(({ time }) => time).map((receiver) => [`${receiver.topic}/${receiver.handler}`, receiver])
+  )
   const skipped = value.receivers
     .filter((receiver) => !receiver.time)
     .map((receiver) => ({ ...receiver, reason: receiver['named-reason'] ?? receiver.reason }))
@@ -32,18 +35,16 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
         </p>
       )}
       <ul class="receivers">
-        {value.receivers
-          .filter((receiver) => receiver.time)
-          .map((receiver) => (
-            <li key={`${receiver.topic}/${receiver.handler}`} class="space-between">
-              <span>
-                <b class="item-name">{getReceiverName(receiver)}</b> <span class="muted">{getProductName(receiver.kind)}</span>
-              </span>
-              <span class={`badge is-${receiver.result === 'sent' ? 'OK' : 'CRITICAL'}`}>
-                {getResultLabel(receiver.result, value.level)} {formatTime(receiver.time, { withSeconds: true })}
-              </span>
-            </li>
-          ))}
+        {[...notified].map(([key, receiver]) => (
+          <li key={key} class="space-between">
+            <span>
+              <b class="item-name">{getReceiverName(receiver)}</b> <span class="muted">{getProductName(receiver.kind)}</span>
+            </span>
+            <span class={`badge is-${receiver.result === 'sent' ? 'OK' : 'CRITICAL'}`}>
+              {getResultLabel(receiver.result, value.level)} {formatTime(receiver.time, { withSeconds: true })}
+            </span>
+          </li>
+        ))}
         {[...new Set(skipped.map((receiver) => receiver.reason))].map((reason) => (
           <li key={reason}>
             {skipped

@@ -1,6 +1,6 @@
 /* Puts the server's counts into words. The console never counts rows, because a row may be an incident of many alerts. */
 
-import type { AlertList, Incident } from '../../api/types'
+import type { AlertList, AlertRow, Incident } from '../../api/types'
 import { formatNumber, LEVELS, pluralize } from '../../lib/format'
 
 /* The numbers of alerts by state and level. The state `free` means unacknowledged, and `taken` acknowledged. */
@@ -9,6 +9,12 @@ type Counts = AlertList['counts']
 /* Returns the number of open alerts of a level that are not silenced. */
 export const countOpen = (counts: Counts | undefined, level: (typeof LEVELS)[number]): number =>
   counts ? counts.free[level] + counts.taken[level] : 0
+
+/* Returns the number of alerts that the buttons of a row act on: those that pass the list's filter, and have the row's state. */
+export function countTargets({ count, incident, state }: AlertRow): number {
+  const { open = count, acknowledged = 0, silenced = 0 } = incident ?? {}
+  return count === 1 ? 1 : { free: open - acknowledged - silenced, taken: acknowledged, silenced, ended: 0 }[state]
+}
 
 /* Returns a headline about the highest level, such as "3 critical alerts, 2 not acknowledged". */
 export function formatAlertsHeadline(counts: Counts, { isFiltered = false } = {}): string {

@@ -16,6 +16,7 @@ import { confirmPageEffects } from '../../handlers/page_effects'
 import { DAY, formatAge, formatTime, now, pluralize } from '../../lib/format'
 import { buildPath, navigate, route, withQuery } from '../../lib/router'
 import { useShortcuts } from '../../lib/shortcuts'
+import { handleSubmit } from '../../lib/submit'
 import { focusSelectedRow } from '../../lib/viewport'
 import { BacktestPane } from '../backtest/backtest_pane'
 import type { TimeRange } from '../backtest/range_picker'
@@ -57,13 +58,7 @@ function RestorePane({ id, target, latest }: { id: string; target: Version; late
         <RuleDiff from={latest} to={target} />
       </div>
       {!isUnchanged && mayChange() && (
-        <form
-          class="section"
-          onSubmit={(event) => {
-            event.preventDefault()
-            runAction(restore)
-          }}
-        >
+        <form class="section" onSubmit={handleSubmit(() => runAction(restore))}>
           <ReasonField note={note} onChange={setNote} />
           <ErrorBanner error={error} title="Nothing was changed." />
           <div class="actions">
