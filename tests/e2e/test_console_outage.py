@@ -105,7 +105,7 @@ class Outage(Page):
             self.open(f'/alerts/ops/{alert}', 'Retire…')
             self.click('Retire…')
             self.b.sees('This retires 1 series')
-            self.assertEqual(self.read_texts('.retire .primary'), [button])
+            self.assertEqual(self.read_texts('dialog .primary'), [button])
 
     def test_the_form_for_missing_data_groups_by_the_subject_or_asks_for_a_tag(self):
         self.member.write('cpu,instance=a:9100,job=node v=1\nqueue,broker=b1,site=ams v=1', db='telegraf')

@@ -240,7 +240,7 @@ class Button(Site):
         browser.until('document.activeElement.matches(".prompt input")', 25)
         browser.type('ann\n')
         browser.sees('Retire old')
-        browser.eval('document.querySelector(".prompt .primary").click()')
+        browser.eval('document.querySelector("dialog .primary").click()')
         browser.sees('You retired old')
         self.wait_levels('old:mnt', 'CRITICAL', 'OK')
 

@@ -273,7 +273,7 @@ static json_t *validate_with_store(const struct kap_api *api, const struct kap_r
 
 /* --- Stored rules whose selectors have no series --- */
 
-#define UNFED_RULES_NS (3 * KAP_S) /* A screen waits for the result. */
+#define UNFED_RULES_NS (5 * KAP_S) /* A screen waits for the result. */
 
 /* Returns a new object with the expression of each of the `tasks` that queries this store. A rule that tests for absent
  * series is left out. */

@@ -28,6 +28,7 @@ class Action:
     prepare: tuple = ()  # The steps that fill in its form.
     given: Callable | None = None  # What must be on the server first.
     repeated: tuple = ()  # The texts after a repetition, if they differ.
+    is_refused_at_once: bool = False  # A repetition fails before it asks for a confirmation.
     undo: bool = False
     rival: Callable | None = None  # What ben does between ann's last look at the screen and her click.
     rival_says: tuple = ()
@@ -188,7 +189,7 @@ ACTIONS = {
     'delete_a_contact': Action(
         '/oncall', ('Delete…', CONFIRM), ('eva/ntfy is deleted',), {'contacts of eva': 1}, prepare=('[aria-label^="Change eva/ntfy"]', ('match', '')),
         given=lambda site: site.call('POST', '/oncall/people', {'id': 'eva', 'contacts': [{'kind': 'post', 'options': {'url': site.sink.url}}, NTFY[0]]}),
-        repeated=UNKNOWN),
+        repeated=UNKNOWN, is_refused_at_once=True),
     'delete_a_person': Action('/oncall', ('Delete eva',), ('eva is deleted',), {'contacts of eva': None}, prepare=('Delete eva…', ('successor', ''))),
     'enter_an_absence': Action('/oncall', ('Save',), ('eva is away', 'Away from'), {'absences': 1}, prepare=('Absence of eva…', ('end', 'SOON'))),
     'cover_an_absence': Action(
@@ -295,7 +296,8 @@ class Actions(console_site.Site):
         self.expect_facts('after a refusal', before)
         self.attempt(action, 'lose', *UNKNOWN, 'does not answer')
         self.expect_facts('after a lost response', before, action.changes)
-        self.attempt(action, '', *action.repeated or action.says)
+        repetition = dataclasses.replace(action, submit=action.submit[:1]) if action.is_refused_at_once else action
+        self.attempt(repetition, '', *action.repeated or action.says)
         self.browser.until('!pending.size && !document.body.innerText.includes("does not answer")', 10)
         self.expect_facts('after the repetition', before, action.changes)
 
