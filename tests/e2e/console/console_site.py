@@ -71,15 +71,16 @@ class Site(unittest.TestCase):
         self.assertEqual(self.browser.complaints(), [])
 
     def start(self, config=''):
-        self.sink = Sink()
+        self.sink, phones = Sink(), Sink()  # A test may make `sink` fail, and the pages must still arrive.
         self.addCleanup(self.sink.close)
-        cluster = self.enterContext(Cluster(self.build, ('serverA',), config)).start()
+        self.addCleanup(phones.close)
+        cluster = self.enterContext(Cluster(self.build, ('serverA',), '[backtest]\nlow-priority = false\n' + config)).start()
         self.member, self.is_signed_in = cluster.members[0], False
         for user in 'ben', 'ann':
             self.call('POST', '/users', {'name': user, 'password': PASSWORD, 'type': 'admin'})
             cluster.log_in(f'ben:{PASSWORD}')
         for person in 'ann', 'ben', 'eva':
-            self.call('POST', '/oncall/people', {'id': person, 'contacts': [{'kind': 'post', 'options': {'url': self.sink.url}}]})
+            self.call('POST', '/oncall/people', {'id': person, 'contacts': [{'kind': 'post', 'options': {'url': phones.url}}]})
         for team, person in ('db', 'ann'), ('web', 'ben'):
             self.define_schedule(team, person)
             self.call('POST', '/alerts/topics/ops/handlers', {'id': team, 'kind': 'oncall', 'match': f'team={team}', 'options': {'schedule': team}})

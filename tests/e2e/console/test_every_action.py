@@ -265,7 +265,7 @@ class Actions(console_site.Site):
 
     def begin(self, action):
         """Brings a new site and the screen to the moment before the action, and returns the facts."""
-        self.start('[backtest]\nlow-priority = false\n')
+        self.start()
         if action.given:
             action.given(self)
         self.open(action.path)
