@@ -400,12 +400,12 @@ class Receivers(Page):
         self.assertEqual(self.b.eval('[...document.querySelectorAll("article .item-name")].map((id) => id.scrollWidth > id.clientWidth)'), [False] * 3)
         self.shown('incident')
         self.click('Escalate now')
-        self.b.sees('is escalated')
+        self.b.sees('3 alerts are escalated')
         self.b.until('/^\\S+\\seva in .*step 3 of ops$/s.test(document.querySelector(".escalation .log").innerText)', 10)
         wait_for('the second step', lambda: all_alerts(lambda _, told: told == {'ann/post', 'ben/post'}))
         self.choose('to', 'eva')
         self.click('Hand over to')
-        self.b.sees('is handed over to eva', 'handed to eva', 'The escalation of ops is paused')
+        self.b.sees('3 alerts are handed over to eva', 'handed to eva', 'The escalation of ops waits for eva')
         wait_for('eva has all', lambda: all_alerts(lambda a, told: 'eva/post' in told and a['handover']['to'] == 'eva'))
 
     # --- teams that work in the console only ---
@@ -425,7 +425,7 @@ class Receivers(Page):
     def delete(self, name, button='Delete…'):
         time.sleep(1.1)  # The previous Delete was at the same place, and a second tap within a second does nothing.
         self.click(button)
-        self.submit(f'{name} is deleted', '.prompt .primary')
+        self.submit(f'{name} is deleted', f'[aria-label="Delete {name}"] .primary')
 
     def assert_focus(self, selector):
         self.b.until(f'document.activeElement.matches({json.dumps(selector)})', 20)
