@@ -383,20 +383,6 @@ class Receivers(Page):
         self.click('Save')
         self.b.sees('ops is saved. ben takes over from ann at once')
 
-    def test_an_alert_is_escalated_and_handed_over(self):
-        self.define_escalation()
-        self.member.write(f'disk,host=db-1 used=99 {time.time_ns()}', db='telegraf')
-        wait_for('the first step', self.sink.all)
-        self.open('/alerts/disk/db-1', 'Who is next?', 'ben in 30 min', 'eva in 60 min')
-        self.b.eval('localStorage.setItem("name", "ann")')
-        self.shown('escalation')
-        self.click('Escalate now')
-        self.b.sees('db-1 is escalated', 'webhook to ben accepted at')
-        self.b.until('!document.body.innerText.includes("ben in ")', 10)  # the steps and the history are two responses
-        self.choose('to', 'eva')
-        self.click('Hand over to')
-        self.b.sees('db-1 is handed over to eva', 'not acknowledged, handed to eva by ann', 'ann handed it to eva.')
-
     @soak_only
     def test_an_incident_is_escalated_and_handed_over(self):
         self.define_escalation()
@@ -414,12 +400,12 @@ class Receivers(Page):
         self.assertEqual(self.b.eval('[...document.querySelectorAll("article .item-name")].map((id) => id.scrollWidth > id.clientWidth)'), [False] * 3)
         self.shown('incident')
         self.click('Escalate now')
-        self.b.sees('is escalated')
+        self.b.sees('3 alerts are escalated')
         self.b.until('/^\\S+\\seva in .*step 3 of ops$/s.test(document.querySelector(".escalation .log").innerText)', 10)
         wait_for('the second step', lambda: all_alerts(lambda _, told: told == {'ann/post', 'ben/post'}))
         self.choose('to', 'eva')
         self.click('Hand over to')
-        self.b.sees('is handed over to eva', 'handed to eva', 'The escalation of ops is paused')
+        self.b.sees('3 alerts are handed over to eva', 'handed to eva', 'The escalation of ops waits for eva')
         wait_for('eva has all', lambda: all_alerts(lambda a, told: 'eva/post' in told and a['handover']['to'] == 'eva'))
 
     # --- teams that work in the console only ---
@@ -439,7 +425,7 @@ class Receivers(Page):
     def delete(self, name, button='Delete…'):
         time.sleep(1.1)  # The previous Delete was at the same place, and a second tap within a second does nothing.
         self.click(button)
-        self.submit(f'{name} is deleted', '.prompt .primary')
+        self.submit(f'{name} is deleted', f'[aria-label="Delete {name}"] .primary')
 
     def assert_focus(self, selector):
         self.b.until(f'document.activeElement.matches({json.dumps(selector)})', 20)

@@ -1,6 +1,7 @@
 /* The screen of one task: its pipeline, and why it has or has not alerted. */
 
 import { useEffect } from 'preact/hooks'
+import { countOpen } from '../alerts/list/headline'
 import { deleteResource, request } from '../api/client'
 import { mayChange } from '../api/session'
 import type { AlertList, Explanation, Task } from '../api/types'
@@ -16,10 +17,9 @@ import { showMessage } from '../components/toast'
 import { describeLostPages } from '../handlers/page_effects'
 import { copyLink } from '../lib/clipboard'
 import { formatNumber, formatTime, LEVELS, pluralize } from '../lib/format'
-import { escapeRegex } from '../lib/regex'
 import { buildPath, navigate, route, withQuery } from '../lib/router'
 import { useShortcuts } from '../lib/shortcuts'
-import { AlertAndTimeForm, EvaluationDetails } from './evaluation'
+import { AlertAndTimeForm, EvaluationDetails, findEvent } from './evaluation'
 import { FileNotice } from './file_notice'
 import { LevelChanges } from './level_changes'
 import { Pipeline, ResourceUse, useRates } from './pipeline'
@@ -33,7 +33,7 @@ function useSummary(id: string, series: number): string {
     ?.tasks[0]
   const memberCount = useMembers()?.length ?? 0
   const counts = useResponse<AlertList>(`/alerts/events?${new URLSearchParams({ task: id, limit: '1' })}`, 'alerts silences').value?.counts
-  const open = counts ? LEVELS.reduce((sum, l) => sum + counts.free[l] + counts.taken[l], 0) : 0
+  const open = LEVELS.reduce((sum, level) => sum + countOpen(counts, level), 0)
   const runningCount = placement?.members.length ?? 0
   return [
     runningCount === memberCount
@@ -44,12 +44,6 @@ function useSummary(id: string, series: number): string {
   ]
     .filter(Boolean)
     .join(', ')
-}
-
-/* Returns the first ID that has the text as a whole name, so that web2 does not find web20. With `acceptsPart`, a part will do otherwise. */
-function findEvent(events: string[], text: string, acceptsPart: boolean): string | undefined {
-  const wholeName = new RegExp(`(?<![\\w.-])${escapeRegex(text)}(?![\\w-])`, 'i')
-  return events.find((id) => wholeName.test(id)) ?? events.find((id) => acceptsPart && id.toLowerCase().includes(text.toLowerCase()))
 }
 
 export function TaskScreen({ id }: { id: string }) {
@@ -65,6 +59,7 @@ export function TaskScreen({ id }: { id: string }) {
   const task = taskResponse.value
   const explanation = response.value
   // A text that is no event ID may be a part of one, such as a host's name. Only the explanation of a known ID lists the others.
+  const isPromql = !!task?.script?.includes('queryProm') // PrometheusRules then answers for the series that have not alerted.
   const wanted = event ? explanation && !explanation.why && event : searchTerm
   const events = useResponse<Explanation>(wanted ? `${buildPath('explain', id)}?event=` : '').value?.why?.events
   const foundEvent = wanted && findEvent(events ?? [], wanted, !event)
@@ -72,7 +67,7 @@ export function TaskScreen({ id }: { id: string }) {
     if (foundEvent) navigate(withQuery({ why: foundEvent, about: '' }), { replace: true })
   }, [foundEvent])
   const evaluation = searchTerm && !event ? undefined : explanation?.why
-  const isEventUnknown = !evaluation && !!explanation && !!(event || searchTerm)
+  const isEventUnknown = !evaluation && !isPromql && !!explanation && !!(event || searchTerm)
   const failingNode = explanation?.nodes.find((node) => node.errors.length)
   const getRate = useRates(explanation?.nodes, response.receivedAt)
   const summary = useSummary(id, Math.max(0, ...(explanation?.nodes.map((node) => node.groups) ?? [])))
@@ -84,6 +79,7 @@ export function TaskScreen({ id }: { id: string }) {
     if (isEnabled && !(await promptForText(`Disable ${id}`, `No member runs it then, and it does not alert. Type its name.${lost}`, id)))
       return
     await request('PATCH', buildPath('tasks', id), { status: isEnabled ? 'disabled' : 'enabled' })
+    showMessage(`${id} is ${isEnabled ? 'disabled' : 'enabled'}.`)
   }
   const remove = async () => {
     const lost = await describeLostPages({ tasks: { [id]: null } })
@@ -148,7 +144,7 @@ export function TaskScreen({ id }: { id: string }) {
               </div>
             )
           )}
-          {isEnabled && task.script?.includes('queryProm') && <PrometheusRules task={id} script={task.script} />}
+          {isEnabled && isPromql && <PrometheusRules task={id} script={task.script ?? ''} />}
           <LevelChanges task={id} field={evaluation?.series?.field} />
           {task && (
             <details class="section" open={!evaluation}>

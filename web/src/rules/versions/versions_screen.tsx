@@ -1,6 +1,6 @@
 /* The screen "Versions": who has changed a rule, when and why. An earlier version can be compared and restored. */
 
-import { useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { askForAuthor } from '../../account/author'
 import { request } from '../../api/client'
 import { mayChange } from '../../api/session'
@@ -16,6 +16,7 @@ import { confirmPageEffects } from '../../handlers/page_effects'
 import { DAY, formatAge, formatTime, now, pluralize } from '../../lib/format'
 import { buildPath, navigate, route, withQuery } from '../../lib/router'
 import { useShortcuts } from '../../lib/shortcuts'
+import { handleSubmit } from '../../lib/submit'
 import { focusSelectedRow } from '../../lib/viewport'
 import { BacktestPane } from '../backtest/backtest_pane'
 import type { TimeRange } from '../backtest/range_picker'
@@ -57,13 +58,7 @@ function RestorePane({ id, target, latest }: { id: string; target: Version; late
         <RuleDiff from={latest} to={target} />
       </div>
       {!isUnchanged && mayChange() && (
-        <form
-          class="section"
-          onSubmit={(event) => {
-            event.preventDefault()
-            runAction(restore)
-          }}
-        >
+        <form class="section" onSubmit={handleSubmit(() => runAction(restore))}>
           <ReasonField note={note} onChange={setNote} />
           <ErrorBanner error={error} title="Nothing was changed." />
           <div class="actions">
@@ -93,7 +88,9 @@ export function VersionsScreen({ id }: { id: string }) {
   const response = useResponse<{ versions: Version[] }>(versionsPath, '', 15_000)
   const versions = response.value?.versions ?? []
   const selectedNumber = Number(query.get('version'))
-  const latest = useResponse<Version>(versions[0] ? `${versionsPath}/${versions[0].version}` : '').value
+  const shown = useRef<Version | undefined>(undefined) // It stays while a newer one loads, and with it the message of a conflict.
+  shown.current = useResponse<Version>(versions[0] ? `${versionsPath}/${versions[0].version}` : '').value ?? shown.current
+  const latest = shown.current
   const selected = useResponse<Version>(selectedNumber ? `${versionsPath}/${selectedNumber}` : '')
   useTitle(`Versions of ${id}`)
   const selectedIndex = versions.findIndex((version) => version.version === selectedNumber)
