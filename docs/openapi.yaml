@@ -984,6 +984,7 @@ paths:
       summary: Validate the stored definitions against the present configuration and the recent input.
       parameters:
       - {name: task, in: query, description: Only this task. It may be disabled., schema: {type: string}}
+      - {name: series, in: query, description: Also ask the stores which selectors of rules in PromQL have no series., schema: {type: boolean}}
       responses:
         '200':
           description: The hints about enabled tasks, handlers, people and schedules.
@@ -2364,7 +2365,7 @@ paths:
                 filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
                 state: {type: string, description: 'With incident or fold: the states that the row shows.'}
                 level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
-                taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
+                taken-by: {type: string, description: 'Only what this person has acknowledged.'}
                 by: {type: string, description: The user who takes the alerts; by default the user of the request.}
                 to: {type: string, description: 'The person to whom the alerts are handed over, who is notified of those with a schedule. They stay unacknowledged. 404 if there is no such person.'}
                 for: {type: string, example: 4h, description: 'The acknowledgement expires after this time. Default: never.'}
@@ -2410,7 +2411,7 @@ paths:
                 filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
                 state: {type: string, description: 'With incident or fold: the states that the row shows.'}
                 level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
-                taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
+                taken-by: {type: string, description: 'Only what this person has acknowledged.'}
       responses:
         '204': {description: The alerts are released.}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -3588,7 +3589,7 @@ paths:
                       required: [time, what, by]
                       properties:
                         time: {type: string, format: date-time}
-                        what: {type: string, enum: [acknowledged, handed-over]}
+                        what: {type: string, enum: [acknowledged, handed-over, escalated]}
                         by: {type: string}
                         to: {type: string}
                         note: {type: string}
@@ -6283,7 +6284,7 @@ components:
         filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
         state: {type: string, description: 'With incident or fold: the states that the row shows.'}
         level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
-        taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
+        taken-by: {type: string, description: 'Only what this person has acknowledged.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
     EndCommand:
       type: object
@@ -6296,7 +6297,7 @@ components:
         filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
         state: {type: string, description: 'With incident or fold: the states that the row shows.'}
         level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
-        taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
+        taken-by: {type: string, description: 'Only what this person has acknowledged.'}
         no-data: {type: boolean, description: 'Instead of alerts: all alerts without data that match filter, state and level. There may be none.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
     EndRaisedCommand:
@@ -6310,7 +6311,7 @@ components:
         filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
         state: {type: string, description: 'With incident or fold: the states that the row shows.'}
         level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
-        taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
+        taken-by: {type: string, description: 'Only what this person has acknowledged.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
     Escalations:
       type: array
@@ -6773,7 +6774,7 @@ components:
         kind: {type: string}
         id: {type: string}
         severity: {type: string, enum: [hint]}
-        check: {type: string, description: 'That of a finding, or no-data, types, groups, limits, intervals, cells or failed.'}
+        check: {type: string, description: 'That of a finding, or no-data, no-series, types, groups, limits, intervals, cells or failed.'}
         message: {type: string}
         line: {type: integer}
         character: {type: integer}
