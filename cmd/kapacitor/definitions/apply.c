@@ -9,7 +9,8 @@
  * warning of the server's validation.
  *
  * A definition whose file is unchanged keeps a change on the server (apply_sources.h). Changes by which alerts stop
- * paging are refused before anything is stored, and the run then continues as a plan. */
+ * paging, and those to the definitions of another directory, are refused before anything is stored, and the run then
+ * continues as a plan. */
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "commands.h"
@@ -287,6 +288,17 @@ static void block_file(const struct definitions *wanted, const struct definition
                                    kap_str_eq(kap_strn(wanted->v[i].path, get_file_length(&wanted->v[i])), file);
 }
 
+/* Blocks each file that has a definition with an error. */
+static void block_failed_files(const struct definitions *wanted)
+{
+    for (size_t i = 0; i < wanted->n; i++) {
+        if (!wanted->v[i].error || wanted->v[i].is_blocked)
+            continue;
+        block_file(wanted, &wanted->v[i]);
+        wanted->v[i].is_blocked = true;
+    }
+}
+
 /* What has been done about one definition of the directory. */
 struct outcome {
     /* The definition differs from the server's, as `diff` describes, or is new. */
@@ -377,9 +389,7 @@ static struct outcome *store_kind(struct kap_client *c, const struct definitions
                                   const struct apply_run *r)
 {
     struct outcome *outcomes = KAP_ARRAY(struct outcome, wanted->n + 1);
-    for (size_t i = 0; i < wanted->n; i++)
-        if (wanted->v[i].kind == kind && wanted->v[i].error && !wanted->v[i].is_blocked)
-            block_file(wanted, &wanted->v[i]);
+    block_failed_files(wanted);
     for (size_t i = 0; i < wanted->n; i++) {
         struct definition *d = &wanted->v[i];
         if (d->kind == kind && !d->error && !d->is_blocked && !has_expired(d))
@@ -617,7 +627,7 @@ static void add_planned_updates(json_t *changes, const struct definitions *wante
     for (size_t i = 0; i < wanted->n; i++) {
         KAP_AUTO_BUF struct kap_buf ignored = { 0 };
         const struct definition *d = &wanted->v[i], *on_server = definitions_find(current, d->kind, d->id);
-        if (d->error || d->is_settled ||
+        if (d->error || d->is_blocked || d->is_settled ||
             (on_server ? !d->is_blind && is_unchanged(current, d, on_server, &ignored) : has_expired(d)))
             continue;
         json_t *body = make_request_body(d);
@@ -885,15 +895,17 @@ static void read_secrets(struct definitions *wanted, struct sources *sources)
 
 /* Decides from the applied records which definitions need no comparison with the server's, and fails those of other
  * owners. */
-static void consult_records(struct definitions *wanted, const struct definitions *current, const struct apply_run *r)
+static void consult_records(struct definitions *wanted, const struct definitions *current, struct apply_run *r)
 {
     for (size_t i = 0; i < wanted->n; i++) {
         struct definition *d = &wanted->v[i];
         const struct source_history history = get_history(r, d);
         const bool is_on_call = d->kind == DEFINITION_PERSON || d->kind == DEFINITION_SCHEDULE;
         struct kap_error err;
-        if (!d->error && sources_check_owner(&r->sources, definition_names[d->kind].folder, d->id, &err) != KAP_OK)
+        if (!d->error && sources_check_owner(&r->sources, definition_names[d->kind].folder, d->id, &err) != KAP_OK) {
             definition_mark_broken(d, err.msg);
+            r->has_conflict = true;
+        }
         if (d->error || (!is_on_call && !definitions_find(current, d->kind, d->id)))
             continue;
         d->is_settled = history.keeps_edit || (d->is_blind && history.is_same_file && !history.edit);
@@ -938,15 +950,16 @@ static enum kap_status find_yielding_handlers(struct kap_client *c, const struct
 static void apply_differences(struct kap_client *c, const struct definitions *wanted, struct definitions *current,
                               struct apply_run *r)
 {
-    apply_access(c, r); /* The configuration is applied first, because tasks may need it. */
+    apply_access(c, wanted, r); /* The configuration is applied first, because tasks may need it. */
     apply_people_and_schedules(c, wanted, r);
     validate_definitions(c, wanted, r);
     check_expressions(c, wanted, current, r);
     apply_silences(c, wanted, current, r);
     /* Inhibitions are applied before handlers, because a new handler is sent all open alerts that are not inhibited. */
-    (void)apply_kind(c, wanted, current, DEFINITION_INHIBITION, r);
+    struct outcome *inhibitions = store_kind(c, wanted, current, DEFINITION_INHIBITION, r);
     /* Handlers are stored before tasks, whose first alerts they would otherwise miss, but are reported after them. */
     struct outcome *handlers = store_kind(c, wanted, current, DEFINITION_HANDLER, r);
+    (void)finish_kind(c, wanted, current, DEFINITION_INHIBITION, inhibitions, r); /* They may share a file. */
     if (apply_kind(c, wanted, current, DEFINITION_TEMPLATE, r))
         refresh_tasks(c, current, r);
     (void)apply_kind(c, wanted, current, DEFINITION_TASK, r);
@@ -979,6 +992,7 @@ static enum kap_status apply_directory(struct kap_client *c, const char *dir, st
     apply_read_access(dir, wanted, r);
     KAP_TRY(sources_compare(&r->sources, c, err));
     KAP_TRY(find_yielding_handlers(c, wanted, r, err));
+    apply_check_access(wanted, r);
     apply_list_changed_sections(r);
     fetch_silences(c, wanted, current, r);
     consult_records(wanted, current, r);
@@ -986,7 +1000,9 @@ static enum kap_status apply_directory(struct kap_client *c, const char *dir, st
     r->prunes_options = options.prune_all && !r->has_broken_handler_file;
     check_layout(dir, wanted, r);
     check_task_keys(wanted, current, r);
+    block_failed_files(wanted);
     check_pages(c, wanted, current, r);
+    r->is_refused |= r->has_conflict;
     r->is_plan = options.plan = options.plan || r->is_refused;
     r->task_files = options.plan ? NULL : fetch_task_files(c);
     apply_differences(c, wanted, current, r);

@@ -51,7 +51,9 @@ struct apply_run {
     json_t *yielding_handlers;
     /* The server's response about the alerts that stop or start paging, or NULL if there are none. */
     json_t *pages;
-    /* The changes are refused, because some alerts stop paging or the server has not checked that. */
+    /* Another directory has applied a definition of this one. */
+    bool has_conflict;
+    /* The changes are refused: there is a conflict, some alerts stop paging, or the server has not checked that. */
     bool is_refused;
 };
 
@@ -95,8 +97,11 @@ bool apply_loses_pages(const json_t *response);
  *      DIR/people/NAME.yaml, DIR/schedules/NAME.yaml    people who can be on call, and their schedules */
 void apply_read_access(const char *dir, const struct definitions *wanted, struct apply_run *r);
 void apply_free_access(struct apply_run *r);
-void apply_access(struct kap_client *c, struct apply_run *r);
+void apply_access(struct kap_client *c, const struct definitions *wanted, struct apply_run *r);
 void apply_people_and_schedules(struct kap_client *c, const struct definitions *wanted, struct apply_run *r);
+/* Fails the files of the configuration and the users that belong to other directories, and blocks the definitions of
+ * alertmanager.yml if one of its sections has failed. Call it after sources_compare(). */
+void apply_check_access(const struct definitions *wanted, struct apply_run *r);
 /* Fills in the two arrays of sections. Call it after sources_compare(). */
 void apply_list_changed_sections(struct apply_run *r);
 /* Validates the YAML or JSON file at `path` without a server, and without reading the secrets that it refers to.

@@ -700,7 +700,6 @@ static void add_file(struct apply_run *r, struct access_file f, const char *sour
     const size_t n = strcspn(f.id, "@");
     f.key = f.kind == &user_kind ? kap_strdup(f.id) : kap_asprintf("%.*s/%s", (int)n, f.id, f.id + n + (f.id[n] != 0));
     if (read_body(&f, !sources_is_blind(&r->sources, f.kind->folder), &err) != KAP_OK ||
-        sources_check_owner(&r->sources, f.kind->folder, f.key, &err) != KAP_OK ||
         f.kind->prepare(&f, source, r, &err) != KAP_OK)
         f.error = kap_strdup(err.msg);
     KAP_GROW(r->access_files, r->access_files_cap, r->naccess_files + 1);
@@ -757,6 +756,33 @@ void apply_free_access(struct apply_run *r)
 
 /* --- Applying the files --- */
 
+static bool is_in_alertmanager_file(const struct definitions *wanted, const struct access_file *f)
+{
+    return wanted->alertmanager.path && strcmp(f->path, wanted->alertmanager.path) == 0;
+}
+
+/* The handlers of a failed section would send their alerts with the key that the server has, which may be wrong. */
+static void block_dependents(const struct definitions *wanted, const struct access_file *failed)
+{
+    for (size_t i = 0; i < wanted->n; i++)
+        wanted->v[i].is_blocked |= is_in_alertmanager_file(wanted, failed) && !wanted->v[i].error &&
+                                   alertmanager_file_has(wanted, &wanted->v[i]);
+}
+
+void apply_check_access(const struct definitions *wanted, struct apply_run *r)
+{
+    struct kap_error err;
+    for (size_t i = 0; i < r->naccess_files; i++) {
+        struct access_file *f = &r->access_files[i];
+        if (!f->error && sources_check_owner(&r->sources, f->kind->folder, f->key, &err) != KAP_OK) {
+            f->error = kap_strdup(err.msg);
+            r->has_conflict = true;
+        }
+        if (f->error)
+            block_dependents(wanted, f);
+    }
+}
+
 /* Returns true unless the file's section has only one element, which all its handlers use. */
 static bool is_repeatable(const struct access_file *f)
 {
@@ -803,14 +829,18 @@ static enum kap_status plan_blindly(const struct access_file *f, struct apply_ru
     return KAP_OK;
 }
 
-void apply_access(struct kap_client *c, struct apply_run *r)
+void apply_access(struct kap_client *c, const struct definitions *wanted, struct apply_run *r)
 {
     struct kap_error err;
     for (size_t i = 0; i < r->naccess_files; i++) {
         const struct access_file *f = &r->access_files[i];
         const bool is_blind = sources_is_blind(&r->sources, f->kind->folder);
-        if (f->error || (is_blind ? plan_blindly(f, r, &err) : f->kind->apply(c, f, r, &err)) != KAP_OK)
+        if (!f->error && is_in_alertmanager_file(wanted, f) && alertmanager_file_has_failed(wanted)) {
+            r->unchanged += get_history(r, f).is_recorded;
+        } else if (f->error || (is_blind ? plan_blindly(f, r, &err) : f->kind->apply(c, f, r, &err)) != KAP_OK) {
             apply_report_failure(r, f->kind->name, f->id, f->path, f->error ? f->error : err.msg);
+            block_dependents(wanted, f);
+        }
     }
     report_users_without_files(r);
 }

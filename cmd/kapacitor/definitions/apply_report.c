@@ -118,6 +118,9 @@ static void format_summary(const struct apply_run *r, const size_t counts[APPLY_
 
 static const char *get_refusal(const struct apply_run *r)
 {
+    if (r->has_conflict)
+        return r->sources.is_plan ? "apply would refuse this, because it has definitions of another directory."
+                                  : "nothing is changed, because some definitions belong to another directory.";
     return r->sources.is_plan ? "apply would refuse this, because alerts may stop paging. -allow-lost-pages permits it."
                               : "nothing is changed, because alerts may stop paging. -allow-lost-pages permits it.";
 }

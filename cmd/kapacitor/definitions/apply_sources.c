@@ -191,13 +191,22 @@ struct source_history sources_get_history(const struct sources *s, const char *f
     return h;
 }
 
+/* Returns true if the definition stays with a directory that has another owner, or none although this one has. */
+static bool is_foreign(const struct sources *s, const struct source_history *h)
+{
+    return h->is_recorded && strcmp(h->owner, s->owner) != 0 && !s->overwrites;
+}
+
 enum kap_status sources_check_owner(const struct sources *s, const char *folder, const char *id, struct kap_error *err)
 {
-    const char *owner = sources_get_history(s, folder, id).owner;
-    if (!*owner || strcmp(owner, s->owner) == 0 || s->overwrites)
+    const struct source_history h = sources_get_history(s, folder, id);
+    const bool is_section = strcmp(folder, "config") == 0;
+    if (!is_foreign(s, &h) || (is_section && h.is_same_file && (h.has_same_secrets || sources_is_blind(s, folder))))
         return KAP_OK;
-    return kap_fail(err, KAP_EEXIST, "%s belongs to the directory whose owner is %s: -overwrite takes it over", id,
-                    owner);
+    return kap_fail(
+        err, KAP_EEXIST, "%s belongs to the directory %s%s: %s. If it has moved here, -overwrite takes it over", id,
+        *h.owner ? "whose owner is " : "without an " SOURCES_OWNER_FILE, h.owner,
+        is_section ? "use the same settings, or put this receiver into that directory" : "give it another name");
 }
 
 void sources_describe_edit(const json_t *edit, struct kap_buf *out)
@@ -215,7 +224,9 @@ void sources_describe_edit(const json_t *edit, struct kap_buf *out)
 
 void sources_confirm(struct sources *s, const char *folder, const char *id)
 {
-    set_entry(s->confirmed, folder, id, json_incref(find_entry(s->files, folder, id)));
+    const struct source_history history = sources_get_history(s, folder, id);
+    if (!is_foreign(s, &history))
+        set_entry(s->confirmed, folder, id, json_incref(find_entry(s->files, folder, id)));
 }
 
 /* Sends the records unless there are none, and empties `batch`. */

@@ -61,7 +61,8 @@ void sources_add_password(struct sources *s, const char *folder, const char *id,
 enum kap_status sources_compare(struct sources *s, struct kap_client *c, struct kap_error *err);
 
 struct source_history sources_get_history(const struct sources *s, const char *folder, const char *id);
-/* Fails if the definition belongs to a directory with another owner, unless the run overwrites. */
+/* Fails if a directory with another owner has applied the definition, unless the run overwrites. Directories may share
+ * an equal section of the configuration, which keeps its owner. Call it after sources_compare(). */
 enum kap_status sources_check_owner(const struct sources *s, const char *folder, const char *id, struct kap_error *err);
 /* Appends " by USER at TIME", or nothing if the author of the edit is not known. */
 void sources_describe_edit(const json_t *edit, struct kap_buf *out);

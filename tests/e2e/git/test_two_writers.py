@@ -147,6 +147,65 @@ class Owners(AppliedSite):
         self.assertIn('owner.txt must have one name', self.apply('-prune', site=team, code=3).stderr)
 
 
+class TwoAlertmanagerFiles(GitSite):
+    """The first directory has no owner, and the second has one."""
+
+    def write_routes(self, receiver, key=None, inhibition=None, site=None, repeat='1h'):
+        service = f"opsgenie_configs: [{{api_key: {key}, api_url: 'URL/'}}]" if key else "webhook_configs: [{url: 'URL/hook'}]"
+        rules = f'{{source_matchers: [alertname={inhibition}], target_matchers: [alertname=Host]}}' if inhibition else ''
+        self.write({'alertmanager.yml': f"""
+            route: {{receiver: {receiver}, repeat_interval: {repeat}}}
+            receivers: [{{name: {receiver}, {service}}}]
+            inhibit_rules: [{rules}]
+            """}, site)
+
+    def setUp(self):
+        super().setUp()
+        self.start()
+        self.team = self.make_folder()
+        self.write({'owner.txt': 'db', 'heartbeats/backup.yaml': '{interval: 1h, topic: ops}'}, self.team)
+        self.write_routes('first', 'first-key', 'Rack')
+        self.apply()
+
+    def get_state(self):
+        return [self.server.get(path) for path in ('/definitions/applied', '/alerts/topics/alertmanager/handlers', '/alerts/inhibitions')]
+
+    def test_a_second_team_overwrites_nothing(self):
+        before = self.get_state()
+        for routes in ('second', 'second-key'), ('second', None, 'Switch'), ('first',):
+            self.write_routes(*routes, site=self.team)
+            for flags in ['-plan'], ['-prune'], ['-allow-lost-pages']:
+                with self.subTest(routes=routes, flags=flags):
+                    done = self.apply(*flags, site=self.team, code=3)
+                    self.assertRegex(done.stderr, 'belongs to the directory without an owner.txt: .*-overwrite')
+                    self.assertNotIn('+ handler', done.stdout)
+                    self.assertEqual(self.get_state(), before)
+        self.assertEqual(self.list_changes(), set())
+
+    def test_an_equal_section_is_shared_and_keeps_its_owner(self):
+        self.write_routes('second', 'first-key', site=self.team)
+        self.assertEqual(self.list_changes(site=self.team), {'added handler alertmanager/second', 'added handler kapacitor/problems-second', 'added heartbeat backup'})
+        self.assertEqual(self.list_changes('-plan', site=self.team, user='reader'), set())
+        self.write_routes('first', 'rotated', 'Rack')
+        self.assertEqual(self.list_changes(), {'changed config opsgenie2'})
+
+    def test_a_file_moves_with_the_flag(self):
+        (self.site / 'alertmanager.yml').rename(self.team / 'alertmanager.yml')
+        self.assertEqual(self.list_changes('-overwrite', site=self.team), {'added heartbeat backup'})
+        self.write({'handlers/.gitkeep': '', 'inhibitions/.gitkeep': ''})
+        self.assertEqual([self.list_changes('-prune', site=site) for site in (self.site, self.team)], [set(), set()])
+
+    def test_a_file_with_a_failed_part_changes_no_other_part(self):
+        before = self.get_state()
+        self.write({'invalid': '{{ invalid'})
+        for old, new in ('api_key: first-key', 'api_key_file: missing'), ('}]}]', '}], webhook_configs: [{url_file: invalid}]}]'):
+            with self.subTest(new=new):
+                self.write_routes('first', 'first-key', 'Switch', repeat='2h')
+                self.write({'alertmanager.yml': (self.site / 'alertmanager.yml').read_text().replace(old, new, 1)})
+                self.assertNotIn('~ ', self.apply(code=3).stdout)
+                self.assertEqual(self.get_state()[1:], before[1:])
+
+
 class ReadersPlan(AppliedSite):
     def test_it_finds_each_change_and_no_other_without_secrets(self):
         done = self.apply('-plan', '-prune', user='reader')
