@@ -60,5 +60,6 @@ sources += files(
     'plan/page_effects.c',
     'plan/past_alerts.c',
     'plan/plan_route.c',
+    'plan/rule_pairs.c',
     'plan/selectors.c',
 )

@@ -48,8 +48,8 @@ class RuleEdits(GitSite):
                 self.write_rules(**changes)
                 self.apply('-plan', '-prune', user='reader')
         # The alerts in the history have the former labels, but the rule no longer raises them so.
-        self.write_rules(lag={'labels': {'severity': 'warning'}})
-        self.apply('-allow-lost-pages')
+        self.write_rules(lag={'labels': {'severity': 'warning'}}, quiet=None)
+        self.apply('-allow-lost-pages', '-prune')
         self.write({'handlers/page.yaml': None})
         self.assertNotIn('would no longer page', self.apply('-plan', '-prune').stderr)
 

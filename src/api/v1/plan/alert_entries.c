@@ -1,4 +1,5 @@
-/* Implements alert_entries.h. Scripts are evaluated when the first alert of their task needs them. */
+/* Implements alert_entries.h. The scripts of tasks that the changes cannot affect are evaluated when the first alert of
+ * their task needs them. */
 #include "api/v1/plan/alert_entries.h"
 
 #include "alerts/state/events/forwarded_event.h"
@@ -8,6 +9,7 @@
 #include "alerts/state/events/rule.h"
 #include "alerts/state/topics/recipients.h"
 #include "alerts/state/topics/routing.h"
+#include "api/v1/plan/rule_pairs.h"
 #include "base/containers/map.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -30,8 +32,24 @@ struct kap_alert_entries {
     struct kap_map *entries;
     /* The tasks that were evaluated (struct task) by ID. */
     struct kap_map *tasks;
+    /* An object whose keys are the IDs of the tasks that the changes may affect. */
+    json_t *affected;
+    /* The Prometheus rules of these tasks on each side. */
+    struct rule_list {
+        struct kap_rule_version *v;
+        size_t n;
+    } rules[KAP_PLAN_SIDES];
+    /* The rules before the changes by the addresses of their alert nodes, and as lists (struct namesake) by name. */
+    struct kap_map *rules_by_node, *rules_by_name;
+    /* The changes may route the alerts of an unchanged task differently. */
+    bool changes_routes;
     /* The changes come from a user who may only read. */
     bool is_for_reader;
+};
+
+struct namesake {
+    const struct kap_rule_version *rule;
+    const struct namesake *next;
 };
 
 /* Describes a task before and after the changes. */
@@ -189,32 +207,28 @@ static const struct kap_graph_node *find_rule_node(const struct kap_graph_node *
     return has_rule ? alert->parents[0] : NULL;
 }
 
-static struct kap_str get_expression(const struct kap_graph_node *rule)
+static const struct kap_rule_version *find_rule_version(const struct kap_alert_entries *all,
+                                                        const struct kap_graph_node *alert)
 {
-    return ((const struct kap_query_prom *)rule->parents[0]->config)->text;
-}
-
-/* Returns the alert node of a new task whose Prometheus rule has the same expression as that of `former`, or NULL. The
- * ID of a rule's task changes with its name, and among rules of one name also with its labels. */
-static const struct kap_graph_node *find_renamed_rule(const struct task *t, const struct kap_graph_node *former)
-{
-    const struct kap_graph *g = t->graphs[KAP_PLAN_BEFORE] ? NULL : t->graphs[KAP_PLAN_AFTER];
-    for (size_t i = 0; g && find_rule_node(former) && i < g->n; i++) {
-        const struct kap_graph_node *rule = find_rule_node(g->nodes[i]);
-        if (rule && kap_str_eq(get_expression(rule), get_expression(find_rule_node(former))))
-            return g->nodes[i];
-    }
-    return NULL;
+    const uintptr_t address = (uintptr_t)alert;
+    return kap_map_get(all->rules_by_node, kap_strn((const char *)&address, sizeof address));
 }
 
 /* Returns the alert node that continues `former` after the changes, and sets `*t` to its task. That is another task if
- * the node has moved there unchanged, as in a rename. Returns NULL if there is no such node. */
+ * the node has moved there, as in a rename. Returns NULL if there is no such node. */
 static const struct kap_graph_node *find_successor(struct kap_alert_entries *all, const struct kap_graph_node *former,
                                                    const struct task **t)
 {
     const struct kap_graph *own = (*t)->is_enabled[KAP_PLAN_AFTER] ? (*t)->graphs[KAP_PLAN_AFTER] : NULL;
     const bool has_fewer = own && count_alert_nodes(own, own->n) < count_alert_nodes(former->graph, former->graph->n);
     const struct kap_graph_node *node = find_similar_node(own, former, has_fewer ? SAME_NAMING : SAME_POSITION);
+    const struct kap_rule_version *rule = find_rule_version(all, former);
+    if (rule && rule->partner) {
+        *t = get_task(all, rule->partner->task);
+        return rule->partner->alert;
+    }
+    if (rule) /* Another rule may have got the ID of its task. */
+        return node && !find_rule_node(node) ? node : NULL;
     json_t *changes = json_object_get(all->changes, "tasks");
     for (void *it = json_object_iter(changes); it && !node; it = json_object_iter_next(changes, it)) {
         const struct task *other = get_task(all, kap_str(json_object_iter_key(it)));
@@ -223,13 +237,53 @@ static const struct kap_graph_node *find_successor(struct kap_alert_entries *all
         if (node)
             *t = other;
     }
-    for (void *it = json_object_iter(changes); it && !node; it = json_object_iter_next(changes, it)) {
-        const struct task *other = get_task(all, kap_str(json_object_iter_key(it)));
-        node = other->is_enabled[KAP_PLAN_AFTER] ? find_renamed_rule(other, former) : NULL;
-        if (node)
-            *t = other;
-    }
     return node;
+}
+
+/* --- The labels of Prometheus rules --- */
+
+static const struct kap_tag *find_label(const struct kap_rule_config *rule, const struct kap_sym *key)
+{
+    for (size_t i = 0; rule && i < rule->labels.n; i++)
+        if (rule->labels.v[i].key == key)
+            return &rule->labels.v[i];
+    return NULL;
+}
+
+static bool is_template(struct kap_str text)
+{
+    return memmem(text.p, text.n, "{{", 2) != NULL;
+}
+
+/* Returns whether both versions of a rule exist, and have different names or labels. */
+static bool is_relabelled(const struct kap_rule_config *before, const struct kap_rule_config *after)
+{
+    return before && after &&
+           (!kap_str_eq(before->name, after->name) || kap_rule_hash_labels(before) != kap_rule_hash_labels(after));
+}
+
+/* Returns whether a posted alert has each label that the rule sets without a template. Its label `topic` may have been
+ * replaced by that topic. */
+static bool has_labels_of_rule(const struct kap_event *ev, const struct kap_rule_config *rule)
+{
+    for (const struct kap_tag *label = rule->labels.v; label && label < rule->labels.v + rule->labels.n; label++) {
+        const struct kap_str name = kap_sym_str(label->key);
+        if (!is_template(label->val) && !kap_str_eq(kap_event_get_label(ev, name), label->val) &&
+            !(kap_str_is(name, "topic") && kap_str_eq(ev->topic, label->val)))
+            return false;
+    }
+    return true;
+}
+
+/* Returns the affected rule from which a Prometheus has probably made a posted alert, or NULL. Among the rules with its
+ * name and labels, that is the one with the most labels. */
+static const struct kap_rule_version *find_posting_rule(const struct kap_alert_entries *all, const struct kap_event *ev)
+{
+    const struct kap_rule_version *best = NULL;
+    for (const struct namesake *it = kap_map_get(all->rules_by_name, ev->task); it; it = it->next)
+        if (has_labels_of_rule(ev, it->rule->config) && (!best || it->rule->config->labels.n > best->config->labels.n))
+            best = it->rule;
+    return best;
 }
 
 /* --- Entries --- */
@@ -346,12 +400,32 @@ static struct kap_str get_posted_topic(const struct kap_event *ev)
     return label.n && kap_str_is(ev->topic, KAP_POSTED_TOPIC) ? label : ev->topic;
 }
 
-static void enter_from_post(struct kap_alert_entries *all, const struct kap_event *ev, struct kap_alert_entry *entry)
+/* Returns the topic that a posted alert names once its rule has other labels. `topic` is the one that it names now. */
+static struct kap_str get_relabelled_topic(const struct kap_rule_version *rule, struct kap_str topic)
 {
-    const struct kap_str topic = get_posted_topic(ev);
+    const struct kap_tag *label = find_label(rule->partner->config, kap_sym_c("topic"));
+    if (label)
+        return is_template(label->val) ? topic : label->val;
+    return find_label(rule->config, kap_sym_c("topic")) ? KAP_STR(KAP_POSTED_TOPIC) : topic;
+}
+
+/* The alert follows the changes of `rule`, which may be NULL, because a Prometheus usually reads the same files. */
+static void enter_from_post(struct kap_alert_entries *all, const struct kap_event *ev,
+                            const struct kap_rule_version *rule, struct kap_alert_entry *entry)
+{
+    struct kap_str topics[KAP_PLAN_SIDES] = { get_posted_topic(ev), get_posted_topic(ev) };
+    if (rule)
+        entry->evaluator = rule->task;
+    if (rule && rule->partner && is_relabelled(rule->config, rule->partner->config)) {
+        entry->sides[KAP_PLAN_BEFORE].rule = rule->config;
+        entry->sides[KAP_PLAN_AFTER].rule = rule->partner->config;
+        entry->sides[KAP_PLAN_AFTER].task = rule->partner->config->name;
+        topics[KAP_PLAN_AFTER] = get_relabelled_topic(rule, topics[KAP_PLAN_BEFORE]);
+    }
     for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++) {
-        const bool exists = kap_topics_find_recipient(all->sites[side]->topics, topic, KAP_LOOKUP_TOPIC, all->arena).n;
-        enter_at_topic(all, &entry->sides[side], exists ? topic : KAP_STR(KAP_POSTED_TOPIC));
+        const bool exists =
+            kap_topics_find_recipient(all->sites[side]->topics, topics[side], KAP_LOOKUP_TOPIC, all->arena).n;
+        enter_at_topic(all, &entry->sides[side], exists ? topics[side] : KAP_STR(KAP_POSTED_TOPIC));
     }
 }
 
@@ -371,7 +445,10 @@ const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *a
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     const enum kap_origin origin = kap_identity_get_origin(ev);
+    const struct kap_rule_version *rule = origin == KAP_FROM_PROMETHEUS ? find_posting_rule(all, ev) : NULL;
     make_key(ev, origin, &key);
+    if (rule)
+        kap_buf_addf(&key, " of rule %td", rule - all->rules[KAP_PLAN_BEFORE].v);
     struct kap_alert_entry *entry = kap_map_get(all->entries, kap_buf_str(&key));
     if (entry)
         return entry;
@@ -383,7 +460,7 @@ const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *a
         enter_by_name(all, entry, KAP_PLAN_BEFORE, get_addressed_name(ev));
         enter_by_name(all, entry, KAP_PLAN_AFTER, get_addressed_name(ev));
     } else if (origin == KAP_FROM_PROMETHEUS) {
-        enter_from_post(all, ev, entry);
+        enter_from_post(all, ev, rule, entry);
     } else if (kap_event_is_forwarded(ev) || kap_str_has_prefix(ev->node, KAP_STR("aggregate:"))) {
         /* No task of this server has raised the alert. */
         enter_at_topic(all, &entry->sides[KAP_PLAN_BEFORE], ev->topic);
@@ -397,7 +474,13 @@ const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *a
 const struct kap_alert_entry *kap_alert_entries_find_left_behind(struct kap_alert_entries *all,
                                                                  const struct kap_event *open)
 {
-    if (!kap_origin_is_open_ended(kap_identity_get_origin(open)))
+    const enum kap_origin origin = kap_identity_get_origin(open);
+    if (origin == KAP_FROM_PROMETHEUS && kap_alert_entries_find(all, open)->sides[KAP_PLAN_AFTER].rule) {
+        struct kap_alert_entry *as_posted = KAP_ARENA_NEW(all->arena, struct kap_alert_entry);
+        enter_from_post(all, open, NULL, as_posted);
+        return as_posted;
+    }
+    if (!kap_origin_is_open_ended(origin))
         return NULL;
     const struct kap_entry_side *after = &kap_alert_entries_find(all, open)->sides[KAP_PLAN_AFTER];
     bool is_readdressed = after->ntopics > 0;
@@ -409,21 +492,6 @@ const struct kap_alert_entry *kap_alert_entries_find_left_behind(struct kap_aler
     enter_at_topic(all, &entry->sides[KAP_PLAN_BEFORE], open->topic);
     enter_at_topic(all, &entry->sides[KAP_PLAN_AFTER], open->topic);
     return entry;
-}
-
-/* --- The labels of Prometheus rules --- */
-
-static const struct kap_tag *find_label(const struct kap_rule_config *rule, const struct kap_sym *key)
-{
-    for (size_t i = 0; rule && i < rule->labels.n; i++)
-        if (rule->labels.v[i].key == key)
-            return &rule->labels.v[i];
-    return NULL;
-}
-
-static bool is_template(struct kap_str text)
-{
-    return memmem(text.p, text.n, "{{", 2) != NULL;
 }
 
 /* The series behind a past alert is not known, so a label with a template keeps the value that it had. */
@@ -451,26 +519,11 @@ struct kap_event kap_alert_entry_make_event(const struct kap_alert_entry *entry,
     raised.tags = kap_tags_new(labels, n);
     raised.name = rule->name;
     raised.level = kap_labels_get_level(raised.tags);
-    raised.from_labels = true;
+    raised.from_labels = !kap_event_is_posted(ev);
     return raised;
 }
 
-/* Returns whether the entry has a Prometheus rule on both sides, with different names or labels. */
-static bool is_relabelled(const struct kap_alert_entry *entry)
-{
-    const struct kap_rule_config *before = entry->sides[KAP_PLAN_BEFORE].rule,
-                                 *after = entry->sides[KAP_PLAN_AFTER].rule;
-    if (!before || !after)
-        return false;
-    bool differs = !kap_str_eq(before->name, after->name) || before->labels.n != after->labels.n;
-    for (size_t i = 0; i < before->labels.n && !differs; i++) {
-        const struct kap_tag *label = find_label(after, before->labels.v[i].key);
-        differs = !label || !kap_str_eq(label->val, before->labels.v[i].val);
-    }
-    return differs;
-}
-
-/* --- Edited tasks --- */
+/* --- Affected tasks --- */
 
 static bool can_be_critical(const struct kap_graph_node *node)
 {
@@ -485,32 +538,68 @@ static void collect_task_id(void *ids, const struct kap_task_input *task)
     json_array_append_new(ids, json_stringn(task->id.p, task->id.n));
 }
 
-/* Returns a new object whose keys are the IDs of the tasks that change, and of the enabled ones whose templates do. */
-static json_t *list_changed_tasks(const struct kap_alert_entries *all)
+/* Returns a new object whose keys are the IDs of the tasks that change, and of the enabled ones whose templates do. If
+ * routes change, it also has the enabled tasks that may have a Prometheus rule. */
+static json_t *list_affected_tasks(const struct kap_alert_entries *all)
 {
-    json_t *changed = json_object();
+    json_t *affected = json_object();
     json_auto_t *enabled = json_array();
-    json_object_update(changed, json_object_get(all->changes, "tasks"));
-    if (json_object_size(json_object_get(all->changes, "templates")))
+    json_object_update(affected, json_object_get(all->changes, "tasks"));
+    if (all->changes_routes || json_object_size(json_object_get(all->changes, "templates")))
         kap_tasks_each_enabled(all->api->tasks, collect_task_id, enabled);
     for (size_t i = 0; i < json_array_size(enabled); i++) {
         const struct kap_str id = kap_json_text(json_array_get(enabled, i));
         json_auto_t *stored = kap_tasks_get_rule(all->api->tasks, KAP_DEFINITION_TASK, id);
-        if (kap_plan_find_change(all->changes, "templates", kap_json_get_str(stored, "template-id")))
-            json_object_setn_new(changed, id.p, id.n, json_true());
+        if (kap_plan_find_change(all->changes, "templates", kap_json_get_str(stored, "template-id")) ||
+            (all->changes_routes && strstr(kap_json_get_cstr(stored, "script"), "queryProm")))
+            json_object_setn_new(affected, id.p, id.n, json_true());
     }
-    return changed;
+    return affected;
 }
 
-void kap_alert_entries_each_edited(struct kap_alert_entries *all,
-                                   void (*fn)(void *ctx, const struct kap_alert_entry *entry,
-                                              const struct kap_event *ev),
-                                   void *ctx)
+static void add_rule_versions(struct kap_alert_entries *all, const struct task *t, enum kap_plan_side side)
 {
-    json_auto_t *changes = list_changed_tasks(all);
+    const struct kap_graph *g = t->graphs[side];
+    struct rule_list *list = &all->rules[side];
+    for (size_t i = 0; g && i < g->n; i++) {
+        const struct kap_graph_node *rule = find_rule_node(g->nodes[i]);
+        if (!rule)
+            continue;
+        const struct kap_query_prom *query = rule->parents[0]->config;
+        list->v = KAP_ARENA_GROW(all->arena, list->v, list->n);
+        list->v[list->n++] = (struct kap_rule_version){ t->id, query->text, rule->config, g->nodes[i] };
+    }
+}
+
+/* Evaluates the affected tasks, and pairs and indexes their Prometheus rules. */
+static void index_rules(struct kap_alert_entries *all)
+{
+    const struct rule_list *before = &all->rules[KAP_PLAN_BEFORE], *after = &all->rules[KAP_PLAN_AFTER];
+    for (void *it = json_object_iter(all->affected); it; it = json_object_iter_next(all->affected, it)) {
+        const struct task *t = get_task(all, kap_str(json_object_iter_key(it)));
+        add_rule_versions(all, t, KAP_PLAN_BEFORE);
+        if (t->is_enabled[KAP_PLAN_AFTER])
+            add_rule_versions(all, t, KAP_PLAN_AFTER);
+    }
+    kap_rule_versions_pair(before->v, before->n, after->v, after->n);
+    for (size_t i = 0; i < before->n; i++) {
+        struct kap_rule_version *rule = &before->v[i];
+        const uintptr_t address = (uintptr_t)rule->alert;
+        struct namesake *first = KAP_ARENA_NEW(all->arena, struct namesake);
+        first->rule = rule;
+        first->next = kap_map_put(all->rules_by_name, rule->config->name, first);
+        kap_map_put(all->rules_by_node, kap_strn((const char *)&address, sizeof address), rule);
+    }
+}
+
+void kap_alert_entries_each_affected(struct kap_alert_entries *all,
+                                     void (*fn)(void *ctx, const struct kap_alert_entry *entry,
+                                                const struct kap_event *ev),
+                                     void *ctx)
+{
     struct kap_event ev = { .level = KAP_LEVEL_CRITICAL, .tags = kap_tags_new(NULL, 0) };
-    ev.id = ev.name = ev.message = ev.details = ev.group = ev.category = KAP_STR("");
-    for (void *it = json_object_iter(changes); it; it = json_object_iter_next(changes, it)) {
+    ev.id = ev.name = ev.message = ev.details = ev.group = ev.category = ev.run = KAP_STR("");
+    for (void *it = json_object_iter(all->affected); it; it = json_object_iter_next(all->affected, it)) {
         const struct task *t = get_task(all, kap_str(json_object_iter_key(it)));
         const struct kap_graph *g = t->graphs[KAP_PLAN_BEFORE];
         for (size_t i = 0; g && i < g->n; i++) {
@@ -522,11 +611,25 @@ void kap_alert_entries_each_edited(struct kap_alert_entries *all,
             ev.node = kap_str(g->nodes[i]->name);
             ev.topic = kap_rule_get_topic(g->nodes[i]);
             enter_from_task(all, &ev, entry);
-            if (has_rule ? is_relabelled(entry) : entry->is_edited)
+            const struct kap_rule_config *before = entry->sides[KAP_PLAN_BEFORE].rule,
+                                         *after = entry->sides[KAP_PLAN_AFTER].rule;
+            const bool has_new_labels = is_relabelled(before, after);
+            entry->is_edited &= !has_rule || has_new_labels;
+            if (has_new_labels || entry->is_edited || (all->changes_routes && before && after))
                 fn(ctx, entry, &ev);
         }
     }
     kap_tags_unref(ev.tags);
+}
+
+/* Returns whether the site after the changes differs in more than its tasks, templates and heartbeats. */
+static bool has_other_routes(const struct kap_draft_site *after)
+{
+    static const char *const kinds[] = { "handlers", "people", "schedules", "inhibitions", "silences", "disables" };
+    bool has_kind = false;
+    for (size_t i = 0; i < KAP_COUNT(kinds); i++)
+        has_kind |= json_object_get(after->changes, kinds[i]) != NULL;
+    return has_kind && after->is_changed;
 }
 
 struct kap_alert_entries *kap_alert_entries_new(struct kap_draft_site *const sites[KAP_PLAN_SIDES], bool is_for_reader)
@@ -534,7 +637,12 @@ struct kap_alert_entries *kap_alert_entries_new(struct kap_draft_site *const sit
     struct kap_alert_entries *all = KAP_NEW(struct kap_alert_entries);
     *all = (struct kap_alert_entries){ sites,           sites[0]->api, sites[0]->changes,
                                        kap_arena_new(), kap_map_new(), kap_map_new() };
+    all->rules_by_node = kap_map_new();
+    all->rules_by_name = kap_map_new();
+    all->changes_routes = has_other_routes(sites[KAP_PLAN_AFTER]);
     all->is_for_reader = is_for_reader;
+    all->affected = list_affected_tasks(all);
+    index_rules(all);
     return all;
 }
 
@@ -544,6 +652,9 @@ void kap_alert_entries_free(struct kap_alert_entries *all)
     for (size_t i = 0; kap_map_next(all->tasks, &i, NULL, &t);)
         for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
             kap_graph_unref(((struct task *)t)->graphs[side]);
+    json_decref(all->affected);
+    kap_map_free(all->rules_by_node);
+    kap_map_free(all->rules_by_name);
     kap_map_free(all->tasks);
     kap_map_free(all->entries);
     kap_arena_free(all->arena);

@@ -27,7 +27,7 @@ struct kap_draft_site {
     struct kap_oncall *oncall;
 };
 
-/* Creates the site for one side of the changes. The `nopen` events are those of the open alerts, which may inhibit
+/* Creates the site for one side of the changes. The `nopen` events count as open alerts, which may inhibit
  * others. The caller frees the result. */
 struct kap_draft_site *kap_draft_site_new(const struct kap_api *api, json_t *changes, enum kap_plan_side side,
                                           const struct kap_event *open, size_t nopen);

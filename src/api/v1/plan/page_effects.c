@@ -58,11 +58,16 @@ struct class
     bool depends_on_time;
     /* The numbers of sample times at which the class was routed, and at which it reached somebody before the change. */
     size_t ntimes, nreaching;
+    /* At some time the class pages nobody after the change. */
+    bool is_quiet;
+    /* The names of the edited handlers that match the class before the change, as the keys of an owned object. */
+    json_t *edited_handlers;
     struct effect lost, gained;
 };
 
 struct plan {
     struct kap_draft_site *sites[KAP_PLAN_SIDES];
+    struct kap_alert_entries *entries;
     /* The sections that the changes list in "configures". */
     struct kap_strings configured;
     /* The classes by the keys of their routes. They and their texts are in the arena. */
@@ -74,6 +79,11 @@ struct plan {
     struct kap_map *tried_tasks;
     /* The other tasks that lose their pages, as an object like the alerts of a group (add_to_group()). */
     json_t *untried_losses;
+    /* The names of the edited handlers that match any class after the change, as the keys of an object. */
+    json_t *used_handlers;
+    /* If inhibitions change, this is the same plan without any, and otherwise NULL. Its losses count too,
+     * because an alert that is muted on both sides shows none. */
+    struct plan *uninhibited;
 };
 
 /* --- Routing one alert --- */
@@ -156,6 +166,8 @@ static void classify_alert(struct plan *p, const struct kap_event *alert, const 
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     bool depends_on_time = false;
+    if (entry->evaluator.n)
+        kap_map_put(p->tried_tasks, entry->evaluator, p);
     if (entry->sides[KAP_PLAN_BEFORE].ntopics + entry->sides[KAP_PLAN_AFTER].ntopics == 0)
         return;
     if (alert->level == KAP_LEVEL_CRITICAL || entry->sides[KAP_PLAN_BEFORE].rule)
@@ -173,7 +185,7 @@ static void classify_alert(struct plan *p, const struct kap_event *alert, const 
     struct class *c = kap_map_get(p->classes, kap_buf_str(&key));
     if (!c) {
         c = KAP_ARENA_NEW(p->arena, struct class);
-        *c = (struct class){ entry, .depends_on_time = depends_on_time };
+        *c = (struct class){ entry, .depends_on_time = depends_on_time, .edited_handlers = json_object() };
         memcpy(c->raised, raised, sizeof raised);
         kap_map_put(p->classes, kap_buf_str(&key), c);
     } else {
@@ -240,6 +252,7 @@ static void compare_sites(struct plan *p, struct class *c, int64_t wall_ns)
     const enum reach before = route_class(p, c, KAP_PLAN_BEFORE, wall_ns, NULL),
                      after = route_class(p, c, KAP_PLAN_AFTER, wall_ns, NULL);
     c->ntimes++;
+    c->is_quiet |= after != REACHES_PAGER;
     c->nreaching += before != REACHES_NOBODY;
     if (after < before && (before == REACHES_PAGER || c->raised[KAP_PLAN_BEFORE].level > KAP_LEVEL_INFO))
         record_effect(p, c, KAP_PLAN_BEFORE, before, wall_ns);
@@ -256,6 +269,45 @@ static void compare_at_sample_times(struct plan *p, int64_t first_ns)
         for (size_t i = 0; kap_map_next(p->classes, &i, NULL, &c);)
             if (at_ns == first_ns || ((struct class *)c)->depends_on_time)
                 compare_sites(p, c, at_ns);
+}
+
+/* --- Handlers that lose all their alerts, as through a mistyped match --- */
+
+struct handler_search {
+    const json_t *changes;
+    json_t *names;
+};
+
+static void add_edited_handler(void *ctx, const struct kap_predicted_receiver *r)
+{
+    const struct handler_search *search = ctx;
+    if (!r->is_matching)
+        return;
+    KAP_AUTO_FREE char *name = kap_asprintf("%.*s/%.*s", KAP_STR_ARG(r->topic), KAP_STR_ARG(r->handler->id));
+    if (json_is_object(kap_plan_find_change(search->changes, "handlers", kap_str(name))))
+        json_object_set_new(search->names, name, json_true());
+}
+
+/* Fills in `edited_handlers` of the class, and adds to `used_handlers` of the plan. */
+static void find_edited_handlers(struct plan *p, struct class *c, int64_t wall_ns)
+{
+    for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++) {
+        struct handler_search search = { p->sites[side]->changes,
+                                         side == KAP_PLAN_BEFORE ? c->edited_handlers : p->used_handlers };
+        struct kap_route_query query = make_query(p, &c->entry->sides[side], &c->raised[side], wall_ns);
+        query.fn = add_edited_handler;
+        query.ctx = &search;
+        kap_topics_predict_route(p->sites[side]->topics, &query);
+    }
+}
+
+/* Returns the name of an edited handler that matches the class before the change and nothing afterwards, or NULL. */
+static const char *find_abandoned_handler(const struct plan *p, const struct class *c)
+{
+    for (void *it = json_object_iter(c->edited_handlers); it; it = json_object_iter_next(c->edited_handlers, it))
+        if (!json_object_get(p->used_handlers, json_object_iter_key(it)))
+            return json_object_iter_key(it);
+    return NULL;
 }
 
 /* --- Rules that have not fired --- */
@@ -362,16 +414,19 @@ static void list_groups(json_t *groups, bool blocks_apply, json_t *list)
     }
 }
 
-static json_t *make_response(const struct plan *p, const struct kap_past_alerts *alerts)
+/* Adds the plan's classes to the three sets of groups, as in add_to_group(). */
+static void group_classes(const struct plan *p, json_t *blocking, json_t *lost, json_t *gained)
 {
-    json_auto_t *blocking = json_object(), *lost = json_object(), *gained = json_object();
-    json_t *unknown = json_array(), *lost_list = json_array(), *gained_list = json_array();
     void *value;
     for (size_t i = 0; kap_map_next(p->classes, &i, NULL, &value);) {
         const struct class *c = value;
         if (c->lost.ntimes)
             add_to_group(c->lost.reach == REACHES_PAGER && !c->entry->is_rule_gone ? blocking : lost, c, &c->lost,
                          c->lost.reach == REACHES_PAGER ? "no longer page" : "no longer notify anybody");
+        const char *abandoned = c->lost.ntimes ? NULL : find_abandoned_handler(p, c);
+        if (abandoned)
+            add_to_group(lost, c, &(struct effect){ c->ntimes, .cause = abandoned },
+                         "leave an edited handler, which then matches no known alert");
         if (c->gained.ntimes)
             add_to_group(gained, c, &c->gained, "newly page");
         if (c->entry->is_edited && c->nreaching && !c->lost.ntimes)
@@ -381,6 +436,15 @@ static json_t *make_response(const struct plan *p, const struct kap_past_alerts 
                                                  KAP_STR_ARG(c->alerts[0]->task)),
                                 json_true());
     }
+}
+
+static json_t *make_response(const struct plan *p, const struct kap_past_alerts *alerts)
+{
+    json_auto_t *blocking = json_object(), *lost = json_object(), *gained = json_object();
+    json_t *unknown = json_array(), *lost_list = json_array(), *gained_list = json_array();
+    group_classes(p, blocking, lost, gained);
+    if (p->uninhibited)
+        group_classes(p->uninhibited, blocking, lost, gained);
     if (json_object_size(p->untried_losses))
         json_object_set(blocking, "no longer page: no handler that pages is on the new route", p->untried_losses);
     if (alerts->is_cut)
@@ -420,50 +484,142 @@ static json_t *list_tasks_with_posts(const struct kap_api *api, const json_t *ch
     return list;
 }
 
-static void free_classes(struct kap_map *classes)
+/* --- The plan --- */
+
+/* Creates the two sites, in which the `nopen` events are open. The caller calls finish_plan(). */
+static void begin_plan(struct plan *p, const struct kap_api *api, json_t *changes, const struct kap_event *open,
+                       size_t nopen, bool is_for_reader)
 {
-    void *c;
-    for (size_t i = 0; kap_map_next(classes, &i, NULL, &c);)
+    *p = (struct plan){ .classes = kap_map_new(),
+                        .arena = kap_arena_new(),
+                        .unknown = json_object(),
+                        .tried_tasks = kap_map_new(),
+                        .untried_losses = json_object(),
+                        .used_handlers = json_object() };
+    p->configured = read_configured_sections(changes, p->arena);
+    for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
+        p->sites[side] = kap_draft_site_new(api, changes, side, open, nopen);
+    p->entries = kap_alert_entries_new(p->sites, is_for_reader);
+}
+
+static void finish_plan(struct plan *p)
+{
+    void *value;
+    for (size_t i = 0; kap_map_next(p->classes, &i, NULL, &value);) {
+        struct class *c = value;
+        json_decref(c->edited_handlers);
         for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
-            kap_tags_unref(((struct class *)c)->raised[side].tags);
-    kap_map_free(classes);
+            kap_tags_unref(c->raised[side].tags);
+    }
+    kap_map_free(p->classes);
+    kap_alert_entries_free(p->entries);
+    for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
+        kap_draft_site_free(p->sites[side]);
+    kap_map_free(p->tried_tasks);
+    json_decref(p->untried_losses);
+    json_decref(p->used_handlers);
+    json_decref(p->unknown);
+    kap_arena_free(p->arena);
+}
+
+/* Routes the alerts, and the rules that have not fired, through both sites. */
+static void compare_alerts(struct plan *p, const struct kap_past_alerts *alerts)
+{
+    const struct kap_draft_site *after = p->sites[KAP_PLAN_AFTER];
+    const int64_t now_ns = kap_clock_wall(after->api->clock);
+    void *c;
+    /* A short silence is usually added during an outage, when the comparison would take longest. */
+    for (size_t i = 0; after->is_changed && i < alerts->n; i++) {
+        const struct kap_event *alert = &alerts->v[i];
+        const struct kap_alert_entry *left = i < alerts->nopen ? kap_alert_entries_find_left_behind(p->entries, alert)
+                                                               : NULL;
+        classify_alert(p, alert, kap_alert_entries_find(p->entries, alert), now_ns);
+        if (left)
+            classify_alert(p, alert, left, now_ns);
+    }
+    kap_alert_entries_each_affected(p->entries, compare_untried_rule, p);
+    compare_at_sample_times(p, (now_ns / DAY_NS + 1) * DAY_NS + FIRST_SAMPLE_NS);
+    for (size_t i = 0; json_object_get(after->changes, "handlers") && kap_map_next(p->classes, &i, NULL, &c);)
+        find_edited_handlers(p, c, now_ns);
+}
+
+/* The events with which a plan tries the inhibitions that change. The list owns their tags. */
+struct sources {
+    struct kap_event *v;
+    size_t n, cap;
+    /* The set of their event IDs. */
+    struct kap_map *ids;
+};
+
+/* Adds the event and takes over its tags, unless the list has its alert. */
+static void add_source(struct sources *list, struct kap_event ev)
+{
+    if (kap_map_put(list->ids, ev.id, list)) {
+        kap_tags_unref(ev.tags);
+        return;
+    }
+    KAP_GROW(list->v, list->cap, list->n + 1);
+    list->v[list->n++] = ev;
+}
+
+/* Adds the alerts that do not always page in `trial`, which is a plan without inhibitions. Muting a page while another
+ * alert pages is the purpose of an inhibition. But if its source wakes nobody, the outage has no page at all. */
+static void add_quiet_sources(struct sources *list, const struct plan *trial)
+{
+    void *value;
+    for (size_t i = 0; kap_map_next(trial->classes, &i, NULL, &value);) {
+        const struct class *c = value;
+        for (size_t k = 0; c->is_quiet && k < c->n; k++) {
+            const struct kap_alert_entry *entry = kap_alert_entries_find(trial->entries, c->alerts[k]);
+            const struct kap_entry_side *after = &entry->sides[KAP_PLAN_AFTER];
+            if (after->ntopics == 0)
+                continue;
+            struct kap_event ev = kap_alert_entry_make_event(entry, KAP_PLAN_AFTER, c->alerts[k]);
+            ev.topic = after->topics[after->ntopics - 1];
+            add_source(list, ev);
+        }
+    }
+}
+
+/* Like begin_plan(), with the open alerts and those that page nobody as the sources of inhibitions. */
+static void begin_plan_with_sources(struct plan *p, const struct kap_api *api, json_t *changes,
+                                    const struct kap_past_alerts *alerts, bool is_for_reader)
+{
+    struct sources list = { .ids = kap_map_new() };
+    struct plan *uninhibited = KAP_NEW(struct plan);
+    for (size_t i = 0; i < alerts->nopen; i++) {
+        kap_map_put(list.ids, alerts->v[i].id, &list);
+        KAP_GROW(list.v, list.cap, list.n + 1);
+        list.v[list.n] = kap_event_borrow(&alerts->v[i]);
+        list.v[list.n++].tags = kap_tags_ref(alerts->v[i].tags);
+    }
+    begin_plan(uninhibited, api, changes, NULL, 0, is_for_reader);
+    compare_alerts(uninhibited, alerts);
+    add_quiet_sources(&list, uninhibited);
+    begin_plan(p, api, changes, list.v, list.n, is_for_reader);
+    for (size_t i = 0; i < list.n; i++)
+        kap_tags_unref(list.v[i].tags);
+    kap_free(list.v);
+    kap_map_free(list.ids);
+    p->uninhibited = uninhibited;
 }
 
 json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes, bool is_for_reader)
 {
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct plan p = { .configured = read_configured_sections(changes, arena),
-                      .classes = kap_map_new(),
-                      .arena = arena,
-                      .unknown = json_object(),
-                      .tried_tasks = kap_map_new(),
-                      .untried_losses = json_object() };
-    const int64_t first_ns = (kap_clock_wall(api->clock) / DAY_NS + 1) * DAY_NS + FIRST_SAMPLE_NS;
     struct kap_past_alerts alerts;
+    struct plan p;
     kap_past_alerts_collect(api, &alerts);
-    for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
-        p.sites[side] = kap_draft_site_new(api, changes, side, alerts.v, alerts.nopen);
-    struct kap_alert_entries *entries = kap_alert_entries_new(p.sites, is_for_reader);
-    /* A short silence is usually added during an outage, when the comparison would take longest. */
-    for (size_t i = 0; p.sites[KAP_PLAN_AFTER]->is_changed && i < alerts.n; i++) {
-        const struct kap_event *alert = &alerts.v[i];
-        const struct kap_alert_entry *left = i < alerts.nopen ? kap_alert_entries_find_left_behind(entries, alert)
-                                                              : NULL;
-        classify_alert(&p, alert, kap_alert_entries_find(entries, alert), kap_clock_wall(api->clock));
-        if (left)
-            classify_alert(&p, alert, left, kap_clock_wall(api->clock));
-    }
-    kap_alert_entries_each_edited(entries, compare_untried_rule, &p);
-    compare_at_sample_times(&p, first_ns);
+    if (json_object_size(json_object_get(changes, "inhibitions")))
+        begin_plan_with_sources(&p, api, changes, &alerts, is_for_reader);
+    else
+        begin_plan(&p, api, changes, NULL, 0, is_for_reader);
+    compare_alerts(&p, &alerts);
     json_t *response = make_response(&p, &alerts);
     json_object_set_new(response, "also-posted", list_tasks_with_posts(api, changes));
-    free_classes(p.classes);
-    kap_alert_entries_free(entries);
-    for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
-        kap_draft_site_free(p.sites[side]);
+    if (p.uninhibited)
+        finish_plan(p.uninhibited);
+    kap_free(p.uninhibited);
+    finish_plan(&p);
     kap_past_alerts_done(&alerts);
-    kap_map_free(p.tried_tasks);
-    json_decref(p.untried_losses);
-    json_decref(p.unknown);
     return response;
 }
