@@ -36,8 +36,9 @@ class Pipeline(GitSite):
         wait_for('the page', lambda: self.list_paths('Down'))
 
         self.write({'handlers/db.yaml': (EXAMPLE / 'handlers/db.yaml').read_text().replace('team=db level', 'team=dba level')})
-        self.assertEqual(self.run_job('plan')[0], 'kapacitor test .')
-        self.write({'tests/routes.test.yaml': None})
+        self.assertIn('kapacitor test .', self.run_job('plan')[0])
+        for test in list(self.site.rglob('*.test.yaml')):  # A site needs no tests.
+            test.unlink()
         failed, summary = self.run_job('plan')
         self.assertIn('apply -plan', failed)
         self.assertIn('1 alert would no longer page', summary)

@@ -23,7 +23,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: kapacitor check -strict .
-      - run: kapacitor test .
+      - run: test -z "$(find . -name '*.test.y*ml')" || kapacitor test .
       - run: kapacitor apply -plan -prune -markdown . >>"$GITHUB_STEP_SUMMARY"
 
   apply:
