@@ -116,7 +116,7 @@ void kap_topics_visit_open_alerts(struct kap_topics *ts, struct kap_str task, st
     size_t n = 0, cap = 0;
     kap_lock(&ts->lock);
     for (const struct kap_active_alert *o = kap_row_find_first_of_name(ts, name); o; o = o->next_of_name) {
-        if (o->level == KAP_LEVEL_OK || o->is_published || !has_alertname(kap_state_id(o->state), name))
+        if (o->is_published || !has_alertname(kap_state_id(o->state), name))
             continue;
         KAP_GROW(v, cap, n + 1);
         v[n++] = (struct open_alert){ kap_row_decode_event(o, kap_row_get_representative(ts, o)),

@@ -181,10 +181,14 @@ struct kap_active_alert {
     struct kap_state *state;
     /* Hash of task and event ID, which is the key in the index kap_alert_table.by_alert. */
     uint64_t alert_hash;
-    /* Links in the table's list of ended alerts, which is ordered from oldest to newest. */
-    struct kap_active_alert *next_ended, *prev_ended;
-    /* Links in the list of the active alerts with the same name, which begins in kap_alert_table.by_name. */
-    struct kap_active_alert *next_of_name, *prev_of_name;
+    /* An open alert is linked with those of the same name (kap_alert_table.by_name). An ended one is in the table's
+     * list of ended alerts, which is ordered from oldest to newest. */
+    union {
+        struct kap_active_alert *next_of_name, *next_ended;
+    };
+    union {
+        struct kap_active_alert *prev_of_name, *prev_ended;
+    };
     /* Wall-clock time at which the leader reconciles the row next, if it has a timer. */
     int64_t wake_ns;
     /* Position in the heap of timers plus 1, or 0 if the row has no timer. */

@@ -9,6 +9,7 @@
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/table/encoding.h"
+#include "base/logging/invariant.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -133,7 +134,7 @@ const struct kap_sym *kap_row_get_other_topic(const struct kap_active_alert *o)
     return kap_sym_find(kap_buf_str(&name)); /* If the topic exists, its name is interned. */
 }
 
-/* --- The index by name --- */
+/* --- The open alerts, by name --- */
 
 /* Returns the part of an event ID before its labels. */
 static struct kap_str get_name(struct kap_str id)
@@ -153,8 +154,10 @@ struct kap_active_alert *kap_row_find_first_of_name(const struct kap_topics *ts,
     return NULL;
 }
 
-static void index_by_name(struct kap_topics *ts, struct kap_active_alert *o)
+static void add_to_open(struct kap_topics *ts, struct kap_active_alert *o)
 {
+    KAP_INVARIANT(!o->is_ended);
+    ts->table.nopen++;
     const struct kap_str id = kap_state_id(o->state);
     struct kap_active_alert *first = kap_row_find_first_of_name(ts, id);
     o->prev_of_name = first;
@@ -167,8 +170,9 @@ static void index_by_name(struct kap_topics *ts, struct kap_active_alert *o)
         kap_table_add(&ts->table.by_name, kap_str_hash(get_name(id)), o);
 }
 
-static void unindex_by_name(struct kap_topics *ts, struct kap_active_alert *o, struct kap_str id)
+static void remove_from_open(struct kap_topics *ts, struct kap_active_alert *o, struct kap_str id)
 {
+    ts->table.nopen--;
     if (o->next_of_name)
         o->next_of_name->prev_of_name = o->prev_of_name;
     if (o->prev_of_name)
@@ -177,6 +181,7 @@ static void unindex_by_name(struct kap_topics *ts, struct kap_active_alert *o, s
         kap_table_replace(&ts->table.by_name, kap_str_hash(get_name(id)), o, o->next_of_name);
     else
         kap_table_remove(&ts->table.by_name, kap_str_hash(get_name(id)), o);
+    o->next_of_name = o->prev_of_name = NULL;
 }
 
 /* --- The list of ended alerts --- */
@@ -264,7 +269,12 @@ void kap_row_note_change(struct kap_topics *ts, struct kap_active_alert *o)
 void kap_row_set_level(struct kap_topics *ts, struct kap_active_alert *o, enum kap_level level, int64_t time_ns,
                        int64_t wall_ns)
 {
-    ts->table.nopen += (size_t)(level != KAP_LEVEL_OK) - (size_t)(o->level != KAP_LEVEL_OK);
+    if (o->level == KAP_LEVEL_OK && level != KAP_LEVEL_OK) {
+        remove_from_ended(&ts->table, o);
+        add_to_open(ts, o);
+    } else if (o->level != KAP_LEVEL_OK && level == KAP_LEVEL_OK) {
+        remove_from_open(ts, o, kap_state_id(o->state));
+    }
     kap_active_alert_set_level(o, level, time_ns, wall_ns);
     kap_inhibitions_index_row(ts, o, NULL);
 }
@@ -276,8 +286,8 @@ void kap_row_attach(struct kap_topics *ts, struct kap_topic *t, struct kap_state
     st->active_alert = o;
     o->alert_hash = hash_task_and_id(kap_rule_read(o->rule).task, kap_state_id(st));
     kap_table_add(&ts->table.by_alert, o->alert_hash, o);
-    index_by_name(ts, o);
-    ts->table.nopen += o->level != KAP_LEVEL_OK;
+    if (o->level != KAP_LEVEL_OK)
+        add_to_open(ts, o);
     for (size_t i = 0; i < o->nsources; i++)
         kap_alert_source_index(ts, o, &o->sources[i]);
     kap_inhibitions_index_row(ts, o, NULL);
@@ -294,11 +304,11 @@ struct kap_active_alert *kap_row_detach(struct kap_topics *ts, struct kap_state 
     if (o->has_pinned)
         kap_table_remove(&ts->table.pinned, kap_str_hash(kap_state_id(st)), o);
     kap_table_remove(&ts->table.by_alert, o->alert_hash, o);
-    unindex_by_name(ts, o, kap_state_id(st));
     kap_storm_index(ts, o, 0);
     kap_row_cancel_timer(ts, o);
     remove_from_ended(&ts->table, o);
-    ts->table.nopen -= o->level != KAP_LEVEL_OK;
+    if (o->level != KAP_LEVEL_OK)
+        remove_from_open(ts, o, kap_state_id(st));
     ts->table.revision++;
     o->has_pinned = false;
     o->topic = NULL;

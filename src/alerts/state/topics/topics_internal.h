@@ -117,7 +117,7 @@ struct kap_alert_table {
     struct kap_table by_alert, by_source, pinned;
     /* Active alerts that have the page of a storm, by the storm's key (storms.c). */
     struct kap_table by_storm;
-    /* The first active alert of each list of those with the same name (rows.c). */
+    /* The first open alert of each list of those with the same name (rows.c). */
     struct kap_table by_name;
     /* Oldest and newest alert in the list of those that are OK and have nothing due. */
     struct kap_active_alert *ended, *last_ended;
@@ -255,7 +255,7 @@ void kap_alert_table_free(struct kap_topics *ts);
 /* Removes the state's active alert from the table, and returns it for the caller to own. Returns NULL if the state has
  * none. */
 struct kap_active_alert *kap_row_detach(struct kap_topics *ts, struct kap_state *st);
-/* Returns the first active alert whose event ID equals `id` up to the first '{', or NULL. The others follow through
+/* Returns the first open alert whose event ID equals `id` up to the first '{', or NULL. The others follow through
  * `next_of_name`. */
 struct kap_active_alert *kap_row_find_first_of_name(const struct kap_topics *ts, struct kap_str id);
 
