@@ -159,7 +159,11 @@ class PredictedRoutes(unittest.TestCase):
         for kind, key, body, _, _ in changes:
             request.setdefault(kind, {})[key] = body
         plan = self.server.post('/definitions/plan', request, timeout=120)  # The soak's plan routes 400 sites at 500 times each.
-        named = {effect: {a['id']: group['message'] for group in plan[effect] for a in group['alerts']} for effect in ('lost', 'gained')}
+        # This warning is about a handler, and says nothing about whom its alerts still reach.
+        about_handlers = [group for group in plan['lost'] if 'would leave an edited handler' in group['message']]
+        self.assertFalse(any(group['blocks-apply'] for group in about_handlers))
+        named = {effect: {a['id']: group['message'] for group in plan[effect] if group not in about_handlers for a in group['alerts']}
+                 for effect in ('lost', 'gained')}
         for _, _, body, method, path in changes:
             self.assertIn(self.server.request(method, f'/kapacitor/v1{path}', body)[0], (200, 201, 204))
         for site in sites:
