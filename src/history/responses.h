@@ -11,6 +11,8 @@
 #include "base/containers/map.h"
 
 #define KAP_ESCALATION_RESPONSE_ID "escalation"
+/* The ID of an acknowledgement that an alert has inherited from its incident begins with this. */
+#define KAP_INHERITED_ID_PREFIX "inherited-"
 
 /* A search for the responses to one alert. */
 struct kap_response_search {

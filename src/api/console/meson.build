@@ -17,6 +17,7 @@ sources += files(
     'alerts/alert_explain_history.c',
     'alerts/alert_fold.c',
     'alerts/alert_incident.c',
+    'alerts/alert_inheritance.c',
     'alerts/alert_json.c',
     'alerts/alert_list.c',
     'alerts/alert_raise.c',

@@ -13,6 +13,8 @@
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/group_event.h"
 #include "base/memory/mem.h"
+#include "base/numbers/uuid.h"
+#include "history/responses.h"
 
 /* Interval for checking the silences that end with their alerts, as a silence may name an alert that never changes
  * again. */
@@ -72,6 +74,9 @@ static void acknowledge_alert(struct kap_alerts *a, const struct incident_ack *c
     kap_listed_alert_add_to_silence(alert, like, entries);
     json_t *json = json_pack("{s:s, s:s, s:s%, s:s%, s:o}", "kind", "on-it", "until", "ok", "author", c->by.p, c->by.n,
                              "comment", c->note.p, c->note.n, "alerts", entries);
+    kap_uuid id;
+    kap_uuid_new(id);
+    json_object_set_new(json, "id", json_sprintf(KAP_INHERITED_ID_PREFIX "%s", id));
     enum kap_status status = kap_silence_read(json, now_ns, &s, &err);
     json_decref(json);
     s.expires_ns = c->expires_ns;

@@ -31,6 +31,11 @@ class Hosts:
     def list_hosts(self, state):
         return sorted(alert['tags']['host'] for alert in self.member.get(f'/alerts/events?state={state}')['events'])
 
+    def list_inheritable(self):
+        """Returns the hosts from whose acknowledgements a later alert could inherit."""
+        entries = [entry for silence in self.member.get('/alerts/silences')['silences'] for entry in silence['alerts']]
+        return sorted(entry['event'][4:-5] for entry in entries if entry.get('incident') or entry.get('incident-filter'))
+
     def begin_incident(self):
         """Returns the ID of an incident that has both teams, each of which has a schedule."""
         for team, person in ('web', 'ben'), ('db', 'ann'):
@@ -60,6 +65,20 @@ class Scope(Hosts, Page):
         wait_equal('the acknowledged hosts', lambda: self.list_hosts('taken'), [*DB, 'db-8'])
         entries = [entry for silence in self.member.get('/alerts/silences')['silences'] for entry in silence['alerts']]
         self.assertEqual([(entry.get('incident'), entry['incident-filter']) for entry in entries], [(None, 'team=db')] * 7)
+
+    def test_undo_also_removes_what_was_inherited(self):
+        incident = self.begin_incident()
+        self.member.post('/alerts/take', {'alerts': [{'topic': 'ops', 'id': 'mem:db-0/used'}], 'by': 'ann'})
+        self.open(f'/?fold={incident}', 'Acknowledge 11 alerts')
+        self.b.eval('localStorage.setItem("name", "ann")')
+        self.b.eval('{ const real = setTimeout; window.setTimeout = (run, ms) => ms == 10000 ? 0 : real(run, ms) }')  # The message stays.
+        self.click('Acknowledge 11 alerts')
+        self.b.sees('Later alerts of the same rule and incident are included.')
+        self.fail_hosts('web-8')
+        wait_equal('the acknowledged hosts', lambda: self.list_hosts('taken'), [*DB, *WEB, 'web-8'])
+        self.click('Undo')
+        self.b.sees('The change is undone')
+        self.assertEqual((self.list_hosts('taken'), self.list_inheritable()), (['db-0'], []))
 
     def test_the_silence_of_an_incident_names_the_alerts_on_the_screen(self):
         incident = self.begin_incident()

@@ -94,8 +94,8 @@ ACTIONS = {
         ALERT, ('Acknowledge',), ('You acknowledged mem:db-1.', 'acknowledged by ann'), set_alerts('taken by ann', ['db-1']), undo=True,
         rival=take('db-1'), rival_says=('ben is on', 'acknowledged by ben'), spoils_undo=take('db-1')),
     'acknowledge_an_incident': Action(
-        INCIDENT, ('Acknowledge 6 alerts',), ('You acknowledged 6 alerts', '6 of 12 alerts are open and match'), set_alerts('taken by ann'), undo=True,
-        repeated=UNKNOWN + ('acknowledged by ann',),
+        INCIDENT, ('Acknowledge 6 alerts',), ('You acknowledged 6 alerts', 'are included if they match the filter', '6 of 12 alerts are open and match'),
+        set_alerts('taken by ann'), undo=True, repeated=UNKNOWN + ('acknowledged by ann',),
         rival=take('db-0'), rival_says=('You acknowledged 5 alerts',), rival_changes=set_alerts('taken by ann', DB[1:])),
     'take_over': Action(
         ALERT, ('Take over',), ('acknowledged by ann', 'cannot be undone'), set_alerts('taken by ann', ['db-1']), given=take('db-1')),

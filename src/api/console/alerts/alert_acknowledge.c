@@ -15,6 +15,7 @@
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/listing/term_reader.h"
 #include "api/console/alerts/alert_incident.h"
+#include "api/console/alerts/alert_inheritance.h"
 #include "api/console/alerts/alert_retire.h"
 #include "api/v1/resource.h"
 
@@ -491,6 +492,14 @@ static enum kap_status remove_acknowledgements(const struct targets *t, const js
     }
     json_decref(r.changed);
     kap_map_free(r.alerts);
+    return st;
+}
+
+enum kap_status kap_alert_delete_silence(const struct kap_api *api, struct kap_str id, struct kap_error *err)
+{
+    kap_lock(&acknowledge_lock);
+    const enum kap_status st = alert_delete_silence_with_heirs(api, id, err);
+    kap_unlock(&acknowledge_lock);
     return st;
 }
 

@@ -30,6 +30,9 @@ enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_aler
  * open. */
 enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_alert_choice which,
                                         struct kap_error *err);
+/* Deletes a silence, and with an acknowledgement also those that later alerts have inherited from it. Returns
+ * KAP_ENOTFOUND if there is no such silence. */
+enum kap_status kap_alert_delete_silence(const struct kap_api *api, struct kap_str id, struct kap_error *err);
 /* Calls `fn` with the handover of the alert, if it is open and has one. */
 void kap_alert_find_handover(const struct kap_api *api, const struct kap_listed_alert *a, int64_t wall_ns,
                              kap_silence_alert_fn fn, void *ctx);

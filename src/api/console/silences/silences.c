@@ -5,6 +5,7 @@
 
 #include "alerts/silences/silences.h"
 #include "alerts/state/listing/filter.h"
+#include "api/console/alerts/alert_acknowledge.h"
 #include "api/console/alerts/alert_select.h"
 #include "api/v1/accounts/access.h"
 #include "api/v1/resource.h"
@@ -183,7 +184,7 @@ static void delete_silence(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    if (kap_stored_silences_drop(api->silences, kap_request_tail(rq), &err) == KAP_OK)
+    if (kap_alert_delete_silence(api, kap_request_tail(rq), &err) == KAP_OK)
         kap_reply(rq, 204);
     else
         kap_reply_failure(rq, err.status, &err);

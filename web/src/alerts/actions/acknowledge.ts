@@ -23,6 +23,11 @@ export function buildAlertSelector(alert: AlertRow) {
 export const describeTargets = (alert: AlertRow, count = countTargets(alert)): string =>
   isIncidentRow(alert) ? `${pluralize(count, 'alert')} of ${getAlertName(alert)}` : getAlertName(alert)
 
+function describeLaterAlerts(): string {
+  const { filter, level } = Object.fromEntries(route.value.query)
+  return ` Later alerts of the same rule and incident are included${filter || level ? ' if they match the filter' : ''}.`
+}
+
 /* Two users can acknowledge an alert at the same moment on different members. The later one wins, so the other gets a message. */
 async function warnIfTakenOver(acknowledgements: Silence[], by: string): Promise<void> {
   const first = acknowledgements[0]?.alerts?.[0]
@@ -72,8 +77,9 @@ export async function acknowledgeWithoutAsking(rows: AlertRow[], note?: string):
     const wereGone = await Promise.all(acknowledgements.map(({ id }) => deleteResource(`/alerts/silences/${id}`)))
     if (wereGone.every(Boolean)) throw new Error('your acknowledgement has ended, or somebody has taken over.')
   }
-  if (replacesOthers) showMessage(`You acknowledged ${name}. This replaces an acknowledgement or a handover, so it cannot be undone.`)
-  else showMessage(`You acknowledged ${name}.`, undo)
+  const message = `You acknowledged ${name}.${rows.some(isIncidentRow) ? describeLaterAlerts() : ''}`
+  if (replacesOthers) showMessage(`${message} This replaces an acknowledgement or a handover, so it cannot be undone.`)
+  else showMessage(message, undo)
   setTimeout(() => warnIfTakenOver(acknowledgements, by).catch(() => {}), 1500)
 }
 
