@@ -2360,12 +2360,13 @@ paths:
                 alerts:
                   type: array
                   items: {$ref: '#/components/schemas/AlertName'}
-                incident: {type: string, description: 'Instead of alerts: the ID of an incident.'}
-                fold: {type: string, description: 'Instead of alerts: the key of a folded row.'}
+                incident: {type: string, description: 'The ID of an incident. With alerts: only those of it.'}
+                fold: {type: string, description: 'The key of a folded row. With alerts: only those of it.'}
                 filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
                 state: {type: string, description: 'With incident or fold: the states that the row shows.'}
                 level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
                 taken-by: {type: string, description: 'Only what this person has acknowledged.'}
+                last-opened: {type: string, format: date-time, description: 'With incident or fold: leaves out the alerts that opened later.'}
                 by: {type: string, description: The user who takes the alerts; by default the user of the request.}
                 to: {type: string, description: 'The person to whom the alerts are handed over, who is notified of those with a schedule. They stay unacknowledged. 404 if there is no such person.'}
                 for: {type: string, example: 4h, description: 'The acknowledgement expires after this time. Default: never.'}
@@ -2406,8 +2407,8 @@ paths:
                 alerts:
                   type: array
                   items: {$ref: '#/components/schemas/AlertName'}
-                incident: {type: string, description: 'Instead of alerts: the ID of an incident.'}
-                fold: {type: string, description: 'Instead of alerts: the key of a folded row.'}
+                incident: {type: string, description: 'The ID of an incident. With alerts: only those of it.'}
+                fold: {type: string, description: 'The key of a folded row. With alerts: only those of it.'}
                 filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
                 state: {type: string, description: 'With incident or fold: the states that the row shows.'}
                 level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
@@ -6279,12 +6280,13 @@ components:
         alerts:
           type: array
           items: {$ref: '#/components/schemas/AlertName'}
-        incident: {type: string, description: 'Instead of alerts: the ID of an incident.'}
-        fold: {type: string, description: 'Instead of alerts: the key of a folded row.'}
+        incident: {type: string, description: 'The ID of an incident. With alerts: only those of it.'}
+        fold: {type: string, description: 'The key of a folded row. With alerts: only those of it.'}
         filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
         state: {type: string, description: 'With incident or fold: the states that the row shows.'}
         level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
         taken-by: {type: string, description: 'Only what this person has acknowledged.'}
+        last-opened: {type: string, format: date-time, description: 'With incident or fold: leaves out the alerts that opened later.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
     EndCommand:
       type: object
@@ -6292,13 +6294,14 @@ components:
         alerts:
           type: array
           items: {$ref: '#/components/schemas/AlertName'}
-        incident: {type: string, description: 'Instead of alerts: the ID of an incident.'}
-        fold: {type: string, description: 'Instead of alerts: the key of a folded row.'}
+        incident: {type: string, description: 'The ID of an incident. With alerts: only those of it.'}
+        fold: {type: string, description: 'The key of a folded row. With alerts: only those of it.'}
         filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
         state: {type: string, description: 'With incident or fold: the states that the row shows.'}
         level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
         taken-by: {type: string, description: 'Only what this person has acknowledged.'}
-        no-data: {type: boolean, description: 'Instead of alerts: all alerts without data that match filter, state and level. There may be none.'}
+        last-opened: {type: string, format: date-time, description: 'With incident or fold: leaves out the alerts that opened later.'}
+        no-data: {type: boolean, description: 'All alerts without data that match alerts, filter, state and level. There may be none.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
     EndRaisedCommand:
       type: object
@@ -6306,12 +6309,13 @@ components:
         alerts:
           type: array
           items: {$ref: '#/components/schemas/AlertName'}
-        incident: {type: string, description: 'Instead of alerts: the ID of an incident.'}
-        fold: {type: string, description: 'Instead of alerts: the key of a folded row.'}
+        incident: {type: string, description: 'The ID of an incident. With alerts: only those of it.'}
+        fold: {type: string, description: 'The key of a folded row. With alerts: only those of it.'}
         filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
         state: {type: string, description: 'With incident or fold: the states that the row shows.'}
         level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
         taken-by: {type: string, description: 'Only what this person has acknowledged.'}
+        last-opened: {type: string, format: date-time, description: 'With incident or fold: leaves out the alerts that opened later.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
     Escalations:
       type: array
@@ -6445,6 +6449,7 @@ components:
             acknowledged: {type: integer, description: The open alerts that are acknowledged.}
             silenced: {type: integer, description: 'The open alerts that are silenced or inhibited, and not acknowledged.'}
             open-level: {type: string, enum: [OK, INFO, WARNING, CRITICAL], description: The highest level of the open alerts. Silenced ones count only if there are no others.}
+            last-opened: {type: string, format: date-time, description: When the latest of the counted alerts opened.}
             id: {type: string}
             name: {type: string}
             begun: {type: string, format: date-time}
@@ -6701,6 +6706,7 @@ components:
         acknowledged: {type: integer, description: The open alerts that are acknowledged.}
         silenced: {type: integer, description: 'The open alerts that are silenced or inhibited, and not acknowledged.'}
         open-level: {type: string, enum: [OK, INFO, WARNING, CRITICAL], description: The highest level of the open alerts. Silenced ones count only if there are no others.}
+        last-opened: {type: string, format: date-time, description: When the latest of the counted alerts opened.}
         times: {type: integer, description: How often the alert that came back most often began.}
         by:
           type: array

@@ -115,7 +115,7 @@ ACTIONS = {
         INCIDENT, ('Hand over to',), ('6 alerts are handed over to eva', 'handed to eva'), set_alerts('free, handed to eva'), prepare=(('to', 'eva'),),
         rival=take('db-0'), rival_says=('5 alerts are handed over',), rival_changes=set_alerts('free, handed to eva', DB[1:])),
     'end_an_incident': Action(
-        INCIDENT, ('End…', CONFIRM), ('You ended 6 alerts',), set_alerts(None), repeated=UNKNOWN,
+        INCIDENT, ('End…', CONFIRM), ('You ended 6 alerts',), set_alerts(None), repeated=('have ended or changed meanwhile',), is_refused_at_once=True,
         rival=take('db-0'), rival_says=('You ended 5 alerts',), rival_changes=set_alerts(None, DB[1:])),
     'retire_a_host': Action(ALERT, ('Retire db-1',), ('You retired db-1',), set_alerts(None, ['db-1']), prepare=('Retire…',)),
     'send_a_test_page': Action('/setup', ('Send a test page',), ('End the test',), {'pages by hand': 1}),
@@ -326,6 +326,27 @@ class Actions(console_site.Site):
                     check(action)
                 self.browser.open('about:blank')
                 self.doCleanups()
+
+    def open_late_alert(self, host):
+        """Opens an alert that the screen does not show. Its own rule keeps it from inheriting an acknowledgement."""
+        self.call('POST', '/tasks', {'id': 'swap', 'status': 'enabled', 'script': MEMORY.replace("'mem'", "'swap'").replace('mem:', 'swap:')})
+        self.member.write(f'swap,dc=ams,host={host},team=db used=99\n', db='telegraf')
+        wait_for('it joins the incident', lambda: self.call('GET', f'/alerts/incidents/{self.incident}')['open'] == 13)
+
+    def test_an_action_leaves_out_an_alert_that_opens_before_the_last_click(self):
+        for name in 'acknowledge_an_incident', 'hand_over', 'end_an_incident':
+            with self.subTest(name):
+                action = ACTIONS[name]
+                before = self.begin(action)
+                self.perform(*action.submit[:-1])
+                self.wait_for_control(action.submit[-1])
+                self.open_late_alert('db-1')
+                self.perform(action.submit[-1])
+                self.sees(action.says[0])
+                self.expect_facts('after the action', before, action.changes | {'rule swap': 'enabled'})
+                self.assertEqual(describe_alert(self.call('GET', '/alerts/events/ops/swap:db-1')), 'free')
+            self.browser.open('about:blank')
+            self.doCleanups()
 
 
 for name, row in ACTIONS.items():

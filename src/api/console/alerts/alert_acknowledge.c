@@ -9,7 +9,7 @@
  *   end those, so responders may.
  *
  * All of them name their *targets* in the same way: as a list of topics and event IDs, as an incident, or by the key of
- * a folded row (alert_fold.h). */
+ * a folded row (alert_fold.h). Beside an incident or a key, the list limits the targets to those that the user saw. */
 #include "api/console/alerts/alert_acknowledge.h"
 
 #include "alerts/state/events/posted_event.h"
@@ -87,6 +87,15 @@ enum kap_status kap_alert_check_answers_count(const struct kap_api *api, struct 
 static json_t *make_json_string(struct kap_str s)
 {
     return json_stringn(s.p, s.n);
+}
+
+static struct kap_str make_key(struct kap_buf *b, struct kap_str topic, struct kap_str event)
+{
+    kap_buf_reset(b);
+    kap_buf_add(b, topic);
+    kap_buf_addc(b, '\n');
+    kap_buf_add(b, event);
+    return kap_buf_str(b);
 }
 
 /* The context of keep_scope(): the flags to change, and the arena for their texts. */
@@ -198,6 +207,38 @@ static struct kap_str write_scope(const struct alert_selection *s, struct kap_st
     return kap_str_trim(kap_str(kap_arena_printf(s->arena, "%s %.*s", levels.p, KAP_STR_ARG(terms))));
 }
 
+/* Keeps only the selected alerts that the user has seen: those that had opened by the time "last-opened" of the body,
+ * and that its "alerts" names. Both are optional. */
+static enum kap_status keep_seen_alerts(struct alert_selection *s, const json_t *body, struct kap_error *err)
+{
+    const json_t *named = json_object_get(body, "alerts");
+    int64_t last_opened_ns = INT64_MAX;
+    if (named && !json_is_array(named))
+        return kap_fail(err, KAP_EINVAL, "\"alerts\" must be a list of {\"topic\": .., \"id\": ..}");
+    if (json_object_get(body, "last-opened") &&
+        kap_time_parse_rfc3339(kap_json_get_str(body, "last-opened"), &last_opened_ns, NULL) != KAP_OK)
+        return kap_fail(err, KAP_EINVAL, "\"last-opened\" must be a time like \"2024-01-01T00:00:00Z\"");
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    struct kap_map *seen = kap_map_new();
+    for (size_t i = 0; i < json_array_size(named); i++) {
+        const json_t *name = json_array_get(named, i);
+        const struct kap_listed_alert *a = kap_listing_find(s->listing, kap_json_get_str(name, "topic"),
+                                                            kap_json_get_str(name, "id"));
+        if (a)
+            (void)kap_map_put(seen, make_key(&key, kap_sym_str(a->topics[0]), a->id), s);
+    }
+    size_t n = 0;
+    for (size_t i = 0; i < s->n; i++) {
+        const struct kap_listed_alert *a = s->items[i].alert;
+        if (a->timestamps.began_ns <= last_opened_ns &&
+            (!named || kap_map_get(seen, make_key(&key, kap_sym_str(a->topics[0]), a->id))))
+            s->items[n++] = s->items[i];
+    }
+    s->n = n;
+    kap_map_free(seen);
+    return KAP_OK;
+}
+
 /* Adds the open alerts of a folded row or an incident, as a list with the same filter, state and level shows them.
  * `fold` is the row's key or the incident's ID. "taken-by" in the body keeps only the alerts that this user has
  * acknowledged. */
@@ -218,6 +259,7 @@ static enum kap_status add_row_alerts(struct targets *t, struct alert_selection 
     } else {
         KAP_TRY(alert_fold_keep_row(fold, s->items, &s->n, s->arena, err));
     }
+    KAP_TRY(keep_seen_alerts(s, body, err));
     /* Commands take the lock of the alerts, which comes before that of the incidents in the lock order. */
     alert_unlock_incidents(s);
     for (size_t i = 0; i < s->n; i++)
@@ -310,8 +352,9 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
         return false;
     }
     const bool wants_no_data = t->send_command == send_end_command && json_is_true(json_object_get(body, "no-data"));
-    if (wants_no_data && (fold.n || json_object_get(body, "alerts") || json_object_get(body, "taken-by"))) {
-        kap_reply_error(t->rq, 400, "\"no-data\" can be combined only with \"filter\", \"state\" and \"level\"");
+    if (wants_no_data && (fold.n || json_object_get(body, "taken-by"))) {
+        kap_reply_error(t->rq, 400,
+                        "\"no-data\" can be combined only with \"alerts\", \"filter\", \"state\" and \"level\"");
         return false;
     }
     if (alert_select(t->api, fold.n || wants_no_data ? &q : NULL, kap_request_arena(t->rq), &s, &err) != KAP_OK) {
@@ -319,7 +362,8 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
         return false;
     }
     bool good = true;
-    if (fold.n && add_row_alerts(t, &s, body, fold, &err) != KAP_OK) {
+    if ((fold.n && add_row_alerts(t, &s, body, fold, &err) != KAP_OK) ||
+        (wants_no_data && keep_seen_alerts(&s, body, &err) != KAP_OK)) {
         kap_reply_failure(t->rq, err.status, &err);
         good = false;
     } else if (wants_no_data) {
@@ -424,15 +468,6 @@ struct removal {
     const json_t *kept;     /* An object whose keys are the IDs of the silences that stay as they are, or NULL. */
     json_t *changed;        /* The JSON definitions of the affected silences, without those alerts. */
 };
-
-static struct kap_str make_key(struct kap_buf *b, struct kap_str topic, struct kap_str event)
-{
-    kap_buf_reset(b);
-    kap_buf_add(b, topic);
-    kap_buf_addc(b, '\n');
-    kap_buf_add(b, event);
-    return kap_buf_str(b);
-}
 
 /* Appends the silence to `changed`, without the alerts to remove, if it is an acknowledgement of any of them. */
 static void collect_changed_silence(void *ctx, const struct kap_silence *s)
@@ -824,13 +859,13 @@ enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_al
 
 const struct kap_route kap_routes_alert_acknowledge[] = {
     { "POST", "/alerts/take", handle_acknowledge, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
-      "alerts incident fold filter state level taken-by by to for note if-free" },
+      "alerts incident fold filter state level taken-by last-opened by to for note if-free" },
     { "POST", "/alerts/end", end_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
-      "alerts incident fold filter state level taken-by by no-data", .audit = "by incident fold filter" },
+      "alerts incident fold filter state level taken-by last-opened by no-data", .audit = "by incident fold filter" },
     { "POST", "/alerts/end-raised", end_raised_alerts, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0, NULL,
-      "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
+      "alerts incident fold filter state level taken-by last-opened by", .audit = "by incident fold filter" },
     { "POST", "/alerts/escalate", escalate_alerts, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0, NULL,
-      "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
+      "alerts incident fold filter state level taken-by last-opened by", .audit = "by incident fold filter" },
     { "POST", "/alerts/release", handle_unacknowledge, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
       "alerts incident fold filter state level taken-by" },
     { 0 },

@@ -85,8 +85,13 @@ enum kap_level alert_find_open_level(const struct alert_row *row)
 void alert_write_tally(const struct alert_row *row, struct kap_json *j)
 {
     size_t counts[KAP_ALERT_SILENCED + 1] = { 0 };
-    for (size_t i = 0; i < row->n; i++)
+    int64_t last_opened_ns = 0;
+    for (size_t i = 0; i < row->n; i++) {
         counts[row->items[i].state]++;
+        last_opened_ns = KAP_MAX(last_opened_ns, row->items[i].alert->timestamps.began_ns);
+    }
+    if (last_opened_ns)
+        kap_json_member_time(j, "last-opened", last_opened_ns);
     kap_json_member_u64(j, "open", row->n - counts[KAP_ALERT_ENDED]);
     kap_json_member_u64(j, "acknowledged", counts[KAP_ALERT_ACKNOWLEDGED]);
     kap_json_member_u64(j, "silenced", counts[KAP_ALERT_SILENCED]);

@@ -20,8 +20,8 @@ struct alert_row *alert_group_by_incident(struct alert_selection *s, size_t *ret
 /* Returns the highest level among the open alerts of a row, or OK if it has none. Silenced alerts count only if all
  * open ones are silenced. */
 enum kap_level alert_find_open_level(const struct alert_row *row);
-/* Writes the members "open", "acknowledged", "silenced" and "open-level" of a row, which may be empty. The list and the
- * routes of incidents share this, so that their numbers agree. */
+/* Writes the members "open", "acknowledged", "silenced", "open-level" and "last-opened" of a row, which may be empty.
+ * The list and the routes of incidents share this, so that their numbers agree. */
 void alert_write_tally(const struct alert_row *row, struct kap_json *j);
 
 /* Calls `fn` with each open alert that is `alert` itself or belongs to its incident, whether or not the query has

@@ -10,17 +10,18 @@ import { pluralize } from '../../lib/format'
 import { buildPath, route } from '../../lib/router'
 import { getAlertName } from '../alert_names'
 import { getRowKey } from '../alert_urls'
-import { countTargets } from '../list/headline'
 
-/* Returns the part of a request that selects a row's alerts. For an incident, these are only the alerts that pass the list's filter. */
+/* Returns the part of a request that selects a row's alerts. For an incident, these are only the alerts that pass the list's filter,
+ * and that were open when the row was loaded. */
 export function buildAlertSelector(alert: AlertRow) {
   if (!isIncidentRow(alert)) return { alerts: [{ topic: alert.topic, id: alert.id }] }
   const { filter = '', level = '' } = Object.fromEntries(route.value.query)
-  return { incident: getRowKey(alert), filter, level, state: alert.state, 'taken-by': alert.by?.name ?? '' }
+  const lastOpened = alert.incident?.['last-opened']
+  return { incident: getRowKey(alert), filter, level, state: alert.state, 'taken-by': alert.by?.name ?? '', 'last-opened': lastOpened }
 }
 
-/* Names the alerts that buildAlertSelector() selects. For an incident it gives their number, by default as the row has it. */
-export const describeTargets = (alert: AlertRow, count = countTargets(alert)): string =>
+/* Names the alerts that buildAlertSelector() selects. For an incident it gives their number. */
+export const describeTargets = (alert: AlertRow, count: number): string =>
   isIncidentRow(alert) ? `${pluralize(count, 'alert')} of ${getAlertName(alert)}` : getAlertName(alert)
 
 function describeLaterAlerts(): string {
@@ -83,8 +84,9 @@ export async function acknowledgeWithoutAsking(rows: AlertRow[], note?: string):
   setTimeout(() => warnIfTakenOver(acknowledgements, by).catch(() => {}), 1500)
 }
 
-/* Only the user's own acknowledgement is removed, although somebody may have taken over since the screen was loaded. */
+/* Only the user's own acknowledgement is removed, although somebody may have taken over since the screen was loaded. That includes
+ * the alerts that have inherited it since. */
 export async function unacknowledge(alert: AlertRow): Promise<void> {
-  await request('POST', '/alerts/release', { ...buildAlertSelector(alert), 'taken-by': alert.by?.name })
+  await request('POST', '/alerts/release', { ...buildAlertSelector(alert), 'taken-by': alert.by?.name, 'last-opened': undefined })
   showMessage(`You no longer acknowledge ${getAlertName(alert)}.`)
 }

@@ -4,13 +4,15 @@ import { useState } from 'preact/hooks'
 import { askForAuthor } from '../../account/author'
 import { request } from '../../api/client'
 import { mayChange, mayRespond } from '../../api/session'
-import { type AlertRow, isIncidentRow, type Schemas } from '../../api/types'
+import { type AlertList, type AlertRow, isIncidentRow, type Schemas } from '../../api/types'
 import type { RunAction } from '../../api/use_action'
 import { Button } from '../../components/button'
 import { confirmAction } from '../../components/prompt'
 import { showMessage } from '../../components/toast'
 import { buildAlertSelector, describeTargets } from './acknowledge'
 import { RetireDialog } from './retire_dialog'
+
+const MAX_LISTED = 25_000 // The server lists no more alerts in one response.
 
 /* Returns whether a person or a client of Opsgenie's API has raised the alert. No rule will end it, so responders may. */
 const wasRaised = (alert: AlertRow): boolean => !isIncidentRow(alert) && (alert.origin === 'page' || alert.origin === 'opsgenie')
@@ -21,11 +23,25 @@ function describeConsequences(alert: AlertRow): string {
   return 'Handlers receive a recovery. If the problem lasts, its next point opens the alert again. A host that sends no data is retired.'
 }
 
+/* Returns the names of the alerts that a query lists. A confirmation counts and ends these, whatever happens while it is open. */
+export async function listAlertsToEnd(query: Record<string, string>, takenBy = ''): Promise<Schemas['AlertName'][]> {
+  const { events } = await request<AlertList>('GET', `/alerts/events?${new URLSearchParams({ ...query, limit: `${MAX_LISTED}` })}`)
+  const names = events.filter(({ by }) => !takenBy || by?.name === takenBy).map(({ topic, id }) => ({ topic, id }))
+  if (!names.length) throw new Error('These alerts have ended or changed meanwhile.')
+  return names
+}
+
 async function endAlerts(alert: AlertRow): Promise<void> {
   const author = await askForAuthor()
-  if (!author || !(await confirmAction(`End ${describeTargets(alert)}`, describeConsequences(alert)))) return
+  if (!author) return
+  const selector = buildAlertSelector(alert)
+  const { incident = '', filter = '', level = '' } = selector
+  const names = selector.alerts ?? (await listAlertsToEnd({ incident, filter, level, state: alert.state }, alert.by?.name))
+  if (!(await confirmAction(`End ${describeTargets(alert, names.length)}`, describeConsequences(alert)))) return
   const { alerts } = await request<Schemas['AlertCount']>('POST', wasRaised(alert) ? '/alerts/end-raised' : '/alerts/end', {
-    ...buildAlertSelector(alert),
+    ...selector,
+    alerts: names,
+    'last-opened': undefined,
     ...author
   })
   showMessage(`You ended ${describeTargets(alert, alerts)}.`)

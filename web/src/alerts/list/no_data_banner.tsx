@@ -13,6 +13,7 @@ import { confirmAction } from '../../components/prompt'
 import { showMessage } from '../../components/toast'
 import { pluralize } from '../../lib/format'
 import { withQuery } from '../../lib/router'
+import { listAlertsToEnd } from '../actions/end_buttons'
 
 const NO_DATA_TERM = 'no-data=true'
 
@@ -26,8 +27,10 @@ export function NoDataBanner({ filter, level }: { filter: string; level: string 
   const endAll = async () => {
     const author = await askForAuthor()
     const consequences = 'Handlers receive a recovery. Make sure that these things were removed, and are not broken.'
-    if (!author || !(await confirmAction(`End ${pluralize(total, 'alert')} without data`, consequences))) return
-    const ended = await request<Schemas['AlertCount']>('POST', '/alerts/end', { 'no-data': true, ...selection, ...author })
+    if (!author) return
+    const alerts = await listAlertsToEnd(selection)
+    if (!(await confirmAction(`End ${pluralize(alerts.length, 'alert')} without data`, consequences))) return
+    const ended = await request<Schemas['AlertCount']>('POST', '/alerts/end', { 'no-data': true, ...selection, alerts, ...author })
     showMessage(`You ended ${pluralize(ended.alerts, 'alert')}.`)
   }
   return (
