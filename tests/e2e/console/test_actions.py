@@ -11,7 +11,7 @@ import unittest
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from cluster import Cluster, wait_equal, wait_for  # noqa: E402
+from cluster import Cluster, Sink, wait_equal, wait_for  # noqa: E402
 from test_first_rule import BUILD, Page  # noqa: E402
 
 MEMORY = """dbrp "telegraf"."autogen"
@@ -205,6 +205,22 @@ class Server(Hosts, unittest.TestCase):
             self.expect_refusal('PATCH', '/templates/limit', {'script': script}, 500, 'associated task mem')
             self.assertEqual(self.member.get('/templates/limit?script-format=raw')['script'], MEMORY)
             self.expect_running(f'db-{i}')
+
+    def test_giving_up_alerts_ends_the_acknowledgements_that_would_cover_the_next(self):
+        self.sink = Sink()
+        self.addCleanup(self.sink.close)
+        incident = self.begin_incident()
+        for scope, inheritable in ('team=db', DB), ('', []):
+            self.member.post('/alerts/take', {'incident': incident, 'filter': scope, 'by': 'ann'})
+            self.member.post('/alerts/take', {'incident': incident, 'filter': 'team=web', 'by': 'ben'})
+            self.member.post('/alerts/release', {'incident': incident, 'filter': 'team=web', 'taken-by': 'ben'})
+            self.assertEqual((self.list_hosts('taken'), self.list_inheritable()), (DB, inheritable))
+        steps = [{'notify': 'on-call'}, {'notify': 'ann', 'after': '3s'}]
+        self.member.post('/oncall/schedules', {'id': 'web', 'rotations': [{'people': ['ben']}], 'steps': steps})
+        self.fail_hosts('web-8')
+        wait_for('its next person is paged', lambda: any(
+            step['step'] == 2 for step in self.member.get('/alerts/events?filter=host=web-8')['events'][0].get('escalation', [])))
+        self.assertEqual(self.list_hosts('taken'), DB)
 
     def test_an_impossible_period_is_refused(self):
         for period, text in (({'expires': '2020-01-01T00:00:00Z'}, 'in the past'),

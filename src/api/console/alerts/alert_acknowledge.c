@@ -530,6 +530,17 @@ static enum kap_status remove_acknowledgements(const struct targets *t, const js
     return st;
 }
 
+/* Unacknowledges the targets. Later alerts like them page, even if others of their incident stay acknowledged. */
+static enum kap_status release_targets(const struct targets *t, struct kap_error *err)
+{
+    kap_lock(&acknowledge_lock);
+    enum kap_status st = remove_acknowledgements(t, NULL, err);
+    if (st == KAP_OK)
+        st = alert_end_inheritance(t->api, t->entries, err);
+    kap_unlock(&acknowledge_lock);
+    return st;
+}
+
 enum kap_status kap_alert_delete_silence(const struct kap_api *api, struct kap_str id, struct kap_error *err)
 {
     kap_lock(&acknowledge_lock);
@@ -762,7 +773,7 @@ static void handle_unacknowledge(void *ctx, struct kap_request *rq)
     json_t *body = read_body(rq);
     struct kap_error err;
     if (body && find_targets(&t, body, false)) {
-        if (remove_acknowledgements(&t, NULL, &err) == KAP_OK)
+        if (release_targets(&t, &err) == KAP_OK)
             kap_reply(rq, 204);
         else
             kap_reply_failure(rq, err.status, &err);
@@ -852,7 +863,7 @@ enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_al
     struct targets t = { .api = api, .entries = json_array() };
     enum kap_status st = find_chosen_alerts(&t, which, err);
     if (st == KAP_OK)
-        st = remove_acknowledgements(&t, NULL, err);
+        st = release_targets(&t, err);
     json_decref(t.entries);
     return st;
 }

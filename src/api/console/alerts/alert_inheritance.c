@@ -153,6 +153,11 @@ static enum kap_status end_inheritance(const struct kap_api *api, const json_t *
     return st;
 }
 
+enum kap_status alert_end_inheritance(const struct kap_api *api, const json_t *entries, struct kap_error *err)
+{
+    return end_inheritance(api, entries, NULL, err);
+}
+
 /* A search for the acknowledgement with an ID. The caller owns `definition`. */
 struct lookup {
     struct kap_str id;
