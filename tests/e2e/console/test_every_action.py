@@ -327,6 +327,16 @@ class Actions(console_site.Site):
                 self.browser.open('about:blank')
                 self.doCleanups()
 
+    def test_a_partly_acknowledged_incident_says_which_alerts_its_buttons_act_on(self):
+        self.start()
+        take('db-0', 'db-1')(self)
+        self.open(INCIDENT, 'These buttons act only on the 4 unacknowledged alerts.')
+        self.perform('End…')
+        self.sees('End 4 alerts', 'This ends only the 4 unacknowledged alerts.')
+        self.perform(CONFIRM)
+        self.sees('You ended 4 alerts')
+        self.open(INCIDENT, 'These buttons act only on the alerts that ben has acknowledged.')
+
     def open_late_alert(self, host):
         """Opens an alert that the screen does not show. Its own rule keeps it from inheriting an acknowledgement."""
         self.call('POST', '/tasks', {'id': 'swap', 'status': 'enabled', 'script': MEMORY.replace("'mem'", "'swap'").replace('mem:', 'swap:')})

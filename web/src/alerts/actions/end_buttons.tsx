@@ -9,6 +9,7 @@ import type { RunAction } from '../../api/use_action'
 import { Button } from '../../components/button'
 import { confirmAction } from '../../components/prompt'
 import { showMessage } from '../../components/toast'
+import { describePartialTargets } from '../list/headline'
 import { buildAlertSelector, describeTargets } from './acknowledge'
 import { RetireDialog } from './retire_dialog'
 
@@ -37,7 +38,9 @@ async function endAlerts(alert: AlertRow): Promise<void> {
   const selector = buildAlertSelector(alert)
   const { incident = '', filter = '', level = '' } = selector
   const names = selector.alerts ?? (await listAlertsToEnd({ incident, filter, level, state: alert.state }, alert.by?.name))
-  if (!(await confirmAction(`End ${describeTargets(alert, names.length)}`, describeConsequences(alert)))) return
+  const part = describePartialTargets(alert)
+  const consequences = `${part && `This ends only ${part}. `}${describeConsequences(alert)}`
+  if (!(await confirmAction(`End ${describeTargets(alert, names.length)}`, consequences))) return
   const { alerts } = await request<Schemas['AlertCount']>('POST', wasRaised(alert) ? '/alerts/end-raised' : '/alerts/end', {
     ...selector,
     alerts: names,

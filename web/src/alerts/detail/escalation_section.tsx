@@ -13,6 +13,7 @@ import { showMessage } from '../../components/toast'
 import { formatDuration, formatList, formatTime, now, pluralize } from '../../lib/format'
 import { buildAlertSelector } from '../actions/acknowledge'
 import { getAlertName } from '../alert_names'
+import { describePartialTargets } from '../list/headline'
 
 const formatPeople = (people: string[]): string => formatList(people) || 'nobody'
 
@@ -57,6 +58,7 @@ export function EscalationSection({ alert, incidentEscalations }: { alert: Alert
   if (!escalations.length && !incidentEscalations) return null
   const next = escalations.flatMap((escalation) => escalation.next.flatMap((step) => step.people))
   const recipient = [chosenPerson, ...next].find((name) => people.some((person) => person.id === name)) ?? ''
+  const part = describePartialTargets(alert)
   const postAction = (path: string, body: object, outcome: string) =>
     runAction(async () => {
       const author = await askForAuthor()
@@ -69,6 +71,7 @@ export function EscalationSection({ alert, incidentEscalations }: { alert: Alert
       <h2>Who is next?</h2>
       <NextSteps escalations={incidentEscalations ?? escalations} assignee={alert.state === 'free' ? alert.handover?.to : undefined} />
       <ErrorBanner error={error} title="The action failed." />
+      {mayRespond() && escalations.length > 0 && part && <p class="muted">{`These buttons act only on ${part}.`}</p>}
       {mayRespond() && escalations.length > 0 && (
         <div class="actions">
           <Button

@@ -16,6 +16,15 @@ export function countTargets({ count, incident, state }: AlertRow): number {
   return count === 1 ? 1 : { free: open - acknowledged - silenced, taken: acknowledged, silenced, ended: 0 }[state]
 }
 
+/* Names the alerts that the buttons of an incident act on, or returns '' if those are all of its open alerts. */
+export function describePartialTargets(alert: AlertRow): string {
+  const { count, incident, state, by } = alert
+  if (count === 1 || !incident) return ''
+  if (state === 'taken') return `the alerts that ${by?.name} has acknowledged`
+  if (state !== 'free' || countTargets(alert) === incident.open) return ''
+  return `the ${pluralize(countTargets(alert), incident.silenced ? 'unacknowledged, unsilenced alert' : 'unacknowledged alert')}`
+}
+
 /* Returns a headline about the highest level, such as "3 critical alerts, 2 not acknowledged". */
 export function formatAlertsHeadline(counts: Counts, { isFiltered = false } = {}): string {
   const level = LEVELS.find((l) => countOpen(counts, l))
