@@ -2061,6 +2061,7 @@ paths:
                       silenced: {$ref: '#/components/schemas/ByLevel'}
                       ended: {$ref: '#/components/schemas/ByLevel'}
                   total: {type: integer, description: Rows before offset and limit.}
+                  warning: {type: string, description: Why the filter can match no alert.}
                   removed: {type: boolean, description: 'Present if this server was removed from its cluster, so that its alerts are out of date.'}
                   open:
                     type: object

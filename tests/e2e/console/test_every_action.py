@@ -337,6 +337,11 @@ class Actions(console_site.Site):
         self.sees('You ended 4 alerts')
         self.open(INCIDENT, 'These buttons act only on the alerts that ben has acknowledged.')
 
+    def test_the_screens_explain_an_impossible_filter_and_a_site_that_only_pages_people(self):
+        self.start()
+        self.open('/?filter=team%3Ddb+team%3Dweb', 'No open alert matches', 'Check the filter: ', 'db|web')
+        self.open('/notifications', 'Alerts go to the people on call')
+
     def open_late_alert(self, host):
         """Opens an alert that the screen does not show. Its own rule keeps it from inheriting an acknowledgement."""
         self.call('POST', '/tasks', {'id': 'swap', 'status': 'enabled', 'script': MEMORY.replace("'mem'", "'swap'").replace('mem:', 'swap:')})

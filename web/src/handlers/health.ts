@@ -16,6 +16,7 @@ export function describeHandlerHealth(handlers: Handler[], fedTopics: FedTopic[]
   // A handler of the kind oncall sends nothing itself. The contacts of its people do.
   const senders = handlers.filter((handler) => handler.kind !== 'oncall')
   const untriedCount = senders.filter((handler) => handler.state === 'idle').length
-  if (untriedCount === senders.length) return 'No handler has been tried yet'
-  return untriedCount ? `${untriedCount} of ${senders.length} handlers not tried yet` : 'All handlers work'
+  if (!senders.length) return 'Alerts go to the people on call'
+  if (untriedCount === handlers.length) return 'No handler has been tried yet'
+  return untriedCount ? `${untriedCount} of ${handlers.length} handlers not tried yet` : 'All handlers work'
 }

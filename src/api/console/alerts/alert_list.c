@@ -228,6 +228,9 @@ static void write_response(struct alert_selection *s, const struct alert_row *ro
     kap_json_member_time(j, "time", s->now_ns);
     write_counts(s, j);
     kap_json_member_u64(j, "total", list->total);
+    KAP_AUTO_BUF struct kap_buf mistake = { 0 };
+    if (list->total == 0 && kap_alert_filter_describe_mistake(s->filter, &mistake))
+        kap_json_member_str(j, "warning", kap_buf_str(&mistake));
     kap_json_member_array(j, "events");
     write_rows(s, rows, list, j);
     kap_json_array_end(j);

@@ -185,6 +185,7 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
         </div>
         {showsSteps && SetupSteps && <SetupSteps />}
         <ErrorBanner error={error} />
+        {list?.warning && <div class="banner">{`Check the filter: ${list.warning}.`}</div>}
         {list && !rows.some((alert) => alert.state !== 'ended' && alert.state !== 'silenced') && (
           <EmptyListSummary filter={filter || levelFilter} />
         )}
