@@ -11,7 +11,7 @@ import unittest
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from cluster import Cluster, wait_equal, wait_for  # noqa: E402
+from cluster import Cluster, Sink, wait_equal, wait_for  # noqa: E402
 from test_first_rule import BUILD, Page  # noqa: E402
 
 MEMORY = """dbrp "telegraf"."autogen"
@@ -30,6 +30,11 @@ class Hosts:
 
     def list_hosts(self, state):
         return sorted(alert['tags']['host'] for alert in self.member.get(f'/alerts/events?state={state}')['events'])
+
+    def list_inheritable(self):
+        """Returns the hosts from whose acknowledgements a later alert could inherit."""
+        entries = [entry for silence in self.member.get('/alerts/silences')['silences'] for entry in silence['alerts']]
+        return sorted(entry['event'][4:-5] for entry in entries if entry.get('incident') or entry.get('incident-filter'))
 
     def begin_incident(self):
         """Returns the ID of an incident that has both teams, each of which has a schedule."""
@@ -60,6 +65,20 @@ class Scope(Hosts, Page):
         wait_equal('the acknowledged hosts', lambda: self.list_hosts('taken'), [*DB, 'db-8'])
         entries = [entry for silence in self.member.get('/alerts/silences')['silences'] for entry in silence['alerts']]
         self.assertEqual([(entry.get('incident'), entry['incident-filter']) for entry in entries], [(None, 'team=db')] * 7)
+
+    def test_undo_also_removes_what_was_inherited(self):
+        incident = self.begin_incident()
+        self.member.post('/alerts/take', {'alerts': [{'topic': 'ops', 'id': 'mem:db-0/used'}], 'by': 'ann'})
+        self.open(f'/?fold={incident}', 'Acknowledge 11 alerts')
+        self.b.eval('localStorage.setItem("name", "ann")')
+        self.b.eval('{ const real = setTimeout; window.setTimeout = (run, ms) => ms == 10000 ? 0 : real(run, ms) }')  # The message stays.
+        self.click('Acknowledge 11 alerts')
+        self.b.sees('Later alerts of the same rule and incident are included.')
+        self.fail_hosts('web-8')
+        wait_equal('the acknowledged hosts', lambda: self.list_hosts('taken'), [*DB, *WEB, 'web-8'])
+        self.click('Undo')
+        self.b.sees('The change is undone')
+        self.assertEqual((self.list_hosts('taken'), self.list_inheritable()), (['db-0'], []))
 
     def test_the_silence_of_an_incident_names_the_alerts_on_the_screen(self):
         incident = self.begin_incident()
@@ -186,6 +205,22 @@ class Server(Hosts, unittest.TestCase):
             self.expect_refusal('PATCH', '/templates/limit', {'script': script}, 500, 'associated task mem')
             self.assertEqual(self.member.get('/templates/limit?script-format=raw')['script'], MEMORY)
             self.expect_running(f'db-{i}')
+
+    def test_giving_up_alerts_ends_the_acknowledgements_that_would_cover_the_next(self):
+        self.sink = Sink()
+        self.addCleanup(self.sink.close)
+        incident = self.begin_incident()
+        for scope, inheritable in ('team=db', DB), ('', []):
+            self.member.post('/alerts/take', {'incident': incident, 'filter': scope, 'by': 'ann'})
+            self.member.post('/alerts/take', {'incident': incident, 'filter': 'team=web', 'by': 'ben'})
+            self.member.post('/alerts/release', {'incident': incident, 'filter': 'team=web', 'taken-by': 'ben'})
+            self.assertEqual((self.list_hosts('taken'), self.list_inheritable()), (DB, inheritable))
+        steps = [{'notify': 'on-call'}, {'notify': 'ann', 'after': '3s'}]
+        self.member.post('/oncall/schedules', {'id': 'web', 'rotations': [{'people': ['ben']}], 'steps': steps})
+        self.fail_hosts('web-8')
+        wait_for('its next person is paged', lambda: any(
+            step['step'] == 2 for step in self.member.get('/alerts/events?filter=host=web-8')['events'][0].get('escalation', [])))
+        self.assertEqual(self.list_hosts('taken'), DB)
 
     def test_an_impossible_period_is_refused(self):
         for period, text in (({'expires': '2020-01-01T00:00:00Z'}, 'in the past'),

@@ -94,8 +94,8 @@ ACTIONS = {
         ALERT, ('Acknowledge',), ('You acknowledged mem:db-1.', 'acknowledged by ann'), set_alerts('taken by ann', ['db-1']), undo=True,
         rival=take('db-1'), rival_says=('ben is on', 'acknowledged by ben'), spoils_undo=take('db-1')),
     'acknowledge_an_incident': Action(
-        INCIDENT, ('Acknowledge 6 alerts',), ('You acknowledged 6 alerts', '6 of 12 alerts are open and match'), set_alerts('taken by ann'), undo=True,
-        repeated=UNKNOWN + ('acknowledged by ann',),
+        INCIDENT, ('Acknowledge 6 alerts',), ('You acknowledged 6 alerts', 'are included if they match the filter', '6 of 12 alerts are open and match'),
+        set_alerts('taken by ann'), undo=True, repeated=UNKNOWN + ('acknowledged by ann',),
         rival=take('db-0'), rival_says=('You acknowledged 5 alerts',), rival_changes=set_alerts('taken by ann', DB[1:])),
     'take_over': Action(
         ALERT, ('Take over',), ('acknowledged by ann', 'cannot be undone'), set_alerts('taken by ann', ['db-1']), given=take('db-1')),
@@ -115,7 +115,7 @@ ACTIONS = {
         INCIDENT, ('Hand over to',), ('6 alerts are handed over to eva', 'handed to eva'), set_alerts('free, handed to eva'), prepare=(('to', 'eva'),),
         rival=take('db-0'), rival_says=('5 alerts are handed over',), rival_changes=set_alerts('free, handed to eva', DB[1:])),
     'end_an_incident': Action(
-        INCIDENT, ('End…', CONFIRM), ('You ended 6 alerts',), set_alerts(None), repeated=UNKNOWN,
+        INCIDENT, ('End…', CONFIRM), ('You ended 6 alerts',), set_alerts(None), repeated=('have ended or changed meanwhile',), is_refused_at_once=True,
         rival=take('db-0'), rival_says=('You ended 5 alerts',), rival_changes=set_alerts(None, DB[1:])),
     'retire_a_host': Action(ALERT, ('Retire db-1',), ('You retired db-1',), set_alerts(None, ['db-1']), prepare=('Retire…',)),
     'send_a_test_page': Action('/setup', ('Send a test page',), ('End the test',), {'pages by hand': 1}),
@@ -326,6 +326,42 @@ class Actions(console_site.Site):
                     check(action)
                 self.browser.open('about:blank')
                 self.doCleanups()
+
+    def test_a_partly_acknowledged_incident_says_which_alerts_its_buttons_act_on(self):
+        self.start()
+        take('db-0', 'db-1')(self)
+        self.open(INCIDENT, 'These buttons act only on the 4 unacknowledged alerts.')
+        self.perform('End…')
+        self.sees('End 4 alerts', 'This ends only the 4 unacknowledged alerts.')
+        self.perform(CONFIRM)
+        self.sees('You ended 4 alerts')
+        self.open(INCIDENT, 'These buttons act only on the alerts that ben has acknowledged.')
+
+    def test_the_screens_explain_an_impossible_filter_and_a_site_that_only_pages_people(self):
+        self.start()
+        self.open('/?filter=team%3Ddb+team%3Dweb', 'No open alert matches', 'Check the filter: ', 'db|web')
+        self.open('/notifications', 'Alerts go to the people on call')
+
+    def open_late_alert(self, host):
+        """Opens an alert that the screen does not show. Its own rule keeps it from inheriting an acknowledgement."""
+        self.call('POST', '/tasks', {'id': 'swap', 'status': 'enabled', 'script': MEMORY.replace("'mem'", "'swap'").replace('mem:', 'swap:')})
+        self.member.write(f'swap,dc=ams,host={host},team=db used=99\n', db='telegraf')
+        wait_for('it joins the incident', lambda: self.call('GET', f'/alerts/incidents/{self.incident}')['open'] == 13)
+
+    def test_an_action_leaves_out_an_alert_that_opens_before_the_last_click(self):
+        for name in 'acknowledge_an_incident', 'hand_over', 'end_an_incident':
+            with self.subTest(name):
+                action = ACTIONS[name]
+                before = self.begin(action)
+                self.perform(*action.submit[:-1])
+                self.wait_for_control(action.submit[-1])
+                self.open_late_alert('db-1')
+                self.perform(action.submit[-1])
+                self.sees(action.says[0])
+                self.expect_facts('after the action', before, action.changes | {'rule swap': 'enabled'})
+                self.assertEqual(describe_alert(self.call('GET', '/alerts/events/ops/swap:db-1')), 'free')
+            self.browser.open('about:blank')
+            self.doCleanups()
 
 
 for name, row in ACTIONS.items():
