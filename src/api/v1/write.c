@@ -468,7 +468,7 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
         parsed = kap_engine_parse(api->engine, &w, &input, &points, &err);
     }
     if (!input) {
-        responses->on_refused(api, rq, &w, parsed == KAP_EINVAL ? 400 : 500, err.msg);
+        responses->on_refused(api, rq, &w, parsed == KAP_EINVAL || parsed == KAP_ELIMIT ? 400 : 500, err.msg);
     } else if (!kap_request_charge_memory(rq, kap_input_bytes(input))) {
         kap_input_free(input);
         kap_request_report_overload(rq);

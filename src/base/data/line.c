@@ -245,9 +245,16 @@ void kap_line_reject(struct kap_line_parser *lp, struct kap_str text, const stru
     const struct kap_line_options *o = lp->opts;
     struct kap_line_failures *f = &lp->failures;
     f->n++;
+    if (why->status == KAP_ELIMIT)
+        f->name_loss = KAP_LOST_POINTS;
     append_line_error(f, text, why);
     if (o->bad_line)
         o->bad_line(o->bad_line_ctx, lp->out->n + f->n, text, why->msg);
+}
+
+enum kap_name_loss kap_line_get_name_loss(const struct kap_line_parser *lp)
+{
+    return lp->failures.name_loss;
 }
 
 /* Parses one line with the slow path, and records its error if it has one. Empty lines and comments are skipped. */

@@ -13,6 +13,7 @@
 
 #include "base/containers/buf.h"
 #include "base/data/line.h"
+#include "base/data/name_limit.h"
 
 #include <stdatomic.h>
 #include <string.h>
@@ -57,6 +58,8 @@ struct kap_line_failures {
     enum kap_status st;
     /* Number of bad lines, and how many of them the message quotes. */
     size_t n, nquoted;
+    /* What the limit of names has cost. */
+    enum kap_name_loss name_loss;
     /* Receives the message. May be NULL. */
     struct kap_error *err;
 };

@@ -447,9 +447,10 @@ static void set_field(struct kap_line_parser *lp, const struct kap_sym *key, str
         index_last_field(lp, lp->fields.v, lp->fields.n);
 }
 
-/* Converts the validated fields in `s` into `lp->fields`. */
+/* Converts the validated fields in `s` into `lp->fields`, except those beyond the limit of names. */
 static enum kap_status convert_fields(struct kap_line_parser *lp, struct kap_str s, struct kap_error *err)
 {
+    bool lacks_names = false;
     lp->fields.n = 0;
     for (size_t i = 0; i < s.n;) {
         const size_t eq = find_equals(s, i);
@@ -460,10 +461,14 @@ static enum kap_status convert_fields(struct kap_line_parser *lp, struct kap_str
         if (key.n == 0 || val.n == 0)
             continue;
         const struct kap_sym *y = kap_series_intern_name(lp->cache, unescape_key(key, &lp->scratch));
-        if (!y)
-            return kap_fail(err, KAP_ELIMIT, "too many distinct names of measurements, tags and fields");
-        set_field(lp, y, convert_value(lp, y, val));
+        if (y)
+            set_field(lp, y, convert_value(lp, y, val));
+        lacks_names |= !y;
     }
+    if (lacks_names && lp->fields.n == 0)
+        return kap_fail(err, KAP_ELIMIT, "too many distinct names of measurements, tags and fields");
+    if (lacks_names && lp->failures.name_loss == KAP_LOST_NOTHING)
+        lp->failures.name_loss = KAP_LOST_FIELDS;
     return KAP_OK;
 }
 

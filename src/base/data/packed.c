@@ -226,8 +226,8 @@ struct decoded_shape {
     uint64_t floats;
     /* Whether a point has used the shape yet, and whether all its fields are floats or integers. */
     bool is_used, only_numbers;
-    /* A field name exceeds the limit on names, so points of this shape are dropped. */
-    bool is_refused;
+    /* The number of fields whose names exceed the limit on names. Their keys are NULL. */
+    size_t nunnamed;
 };
 
 struct reader {
@@ -342,14 +342,15 @@ static struct decoded_shape get_new_shape(struct reader *r)
         new.floats |= type == KAP_FLOAT &&k < 64 ? UINT64_C(1) << k : 0;
         const struct kap_sym *key = r->in.bad ? NULL : known ? known[k] : kap_series_intern_name(r->lp->cache, name);
         new.shape->fields[k] = (struct kap_field){ key, { .type = type } };
-        if (!key && !r->in.bad && !new.is_refused) {
+        if (!key && !r->in.bad && ++new.nunnamed == n) {
             struct kap_error why;
             (void)kap_fail(&why, KAP_ELIMIT, "too many distinct names");
             kap_line_reject(r->lp, name, &why);
-            new.is_refused = true;
         }
     }
-    if (!known && !r->in.bad && !new.is_refused)
+    if (new.nunnamed && r->lp->failures.name_loss == KAP_LOST_NOTHING)
+        r->lp->failures.name_loss = KAP_LOST_FIELDS;
+    if (!known && !r->in.bad && !new.nunnamed)
         remember_names(hash, new.shape);
     return new;
 }
@@ -381,17 +382,20 @@ static inline union kap_cell get_cell(struct reader *r, enum kap_type type)
     }
 }
 
-/* Appends a point with more than KAP_LINE_FIELDS fields, which needs a shape of its own. Its values have been read into
- * the unused cells at the end of the batch. */
-static void push_wide_point(struct reader *r, struct kap_series *s, const struct kap_line_shape *shape)
+/* Appends a point that needs a shape of its own, because it has more than KAP_LINE_FIELDS fields or loses some. Its
+ * values have been read into the unused cells at the end of the batch. */
+static void push_unusual_point(struct reader *r, struct kap_series *s, const struct kap_line_shape *shape)
 {
     struct kap_line_parser *lp = r->lp;
     KAP_GROW(lp->fields.v, lp->fields.cap, shape->n);
+    size_t n = 0;
     for (uint32_t k = 0; k < shape->n; k++) {
-        lp->fields.v[k].key = shape->fields[k].key;
-        kap_cell_get(shape->fields[k].v.type, lp->out->cells[lp->out->ncells + k], &lp->fields.v[k].v);
+        lp->fields.v[n].key = shape->fields[k].key;
+        kap_cell_get(shape->fields[k].v.type, lp->out->cells[lp->out->ncells + k], &lp->fields.v[n].v);
+        n += shape->fields[k].key != NULL;
     }
-    kap_line_push_own_shape(lp, s, r->time_ns, lp->fields.v, shape->n);
+    if (n > 0)
+        kap_line_push_own_shape(lp, s, r->time_ns, lp->fields.v, n);
 }
 
 /* Reads any point, and appends it to the batch unless its series or shape was rejected. */
@@ -414,10 +418,10 @@ static void get_point(struct reader *r)
     KAP_GROW(b->cells, b->cap_cells, b->ncells + shape->n + 1);
     for (uint32_t k = 0; k < shape->n; k++)
         b->cells[b->ncells + k] = get_cell(r, shape->fields[k].v.type);
-    if (!s || read->is_refused)
+    if (!s)
         return;
-    if (shape->n > KAP_LINE_FIELDS) {
-        push_wide_point(r, s, shape);
+    if (shape->n > KAP_LINE_FIELDS || read->nunnamed) {
+        push_unusual_point(r, s, shape);
         return;
     }
     shape->family = !read->is_used || shape->family == s->family ? s->family : NULL;

@@ -289,20 +289,38 @@ void kap_series_limit_names(struct kap_series_cache *c, size_t max_names)
     c->max_names = max_names;
 }
 
-const struct kap_sym *kap_series_intern_name(struct kap_series_cache *c, struct kap_str name)
+/* Returns NULL if the name is new and the process has `max_names` names. 0 means no limit. */
+static const struct kap_sym *intern_within(size_t max_names, struct kap_str name)
 {
-    if (c->max_names == 0)
+    if (max_names == 0)
         return kap_sym(name);
     const struct kap_sym *y = kap_sym_find(name);
     if (y)
         return y;
     /* Symbol IDs are consecutive, so the newest ID is the number of interned names. */
     static _Atomic uint32_t newest;
-    if (atomic_load_explicit(&newest, memory_order_relaxed) >= c->max_names)
+    if (atomic_load_explicit(&newest, memory_order_relaxed) >= max_names)
         return NULL;
     y = kap_sym(name);
     atomic_store_explicit(&newest, y->id, memory_order_relaxed);
     return y;
+}
+
+const struct kap_sym *kap_series_intern_name(struct kap_series_cache *c, struct kap_str name)
+{
+    return intern_within(c->max_names, name);
+}
+
+/* Measurements and tag keys have the reserves that name_limit.h explains. That of tag keys is the larger one, because
+ * only they can cost a point of a measurement that a task names. */
+static const struct kap_sym *intern_measurement(const struct kap_series_cache *c, struct kap_str name)
+{
+    return intern_within(c->max_names + c->max_names / 128, name);
+}
+
+static const struct kap_sym *intern_tag_key(const struct kap_series_cache *c, struct kap_str name)
+{
+    return intern_within(c->max_names + c->max_names / 64, name);
 }
 
 /* Returns the index of the first unescaped `stop` from `i` on, or the length of `s`. */
@@ -383,7 +401,7 @@ static enum kap_status make_tags(struct kap_series_cache *c, struct key_parts *k
     k->tags = KAP_ARRAY(struct kap_tag, k->n);
     k->vals = KAP_ARRAY(struct kap_buf, k->n + 1);
     for (size_t i = 0; i < k->n; i++) {
-        k->tags[i].key = kap_series_intern_name(c, unescape(k->raw[i].key, false, &k->vals[k->n]));
+        k->tags[i].key = intern_tag_key(c, unescape(k->raw[i].key, false, &k->vals[k->n]));
         if (!k->tags[i].key)
             return fail_too_many_names(err);
         k->tags[i].val = unescape(k->raw[i].val, false, &k->vals[i]);
@@ -405,7 +423,7 @@ static enum kap_status parse_key(struct kap_series_cache *c, struct kap_str key,
 {
     KAP_AUTO_BUF struct kap_buf buf = { 0 };
     const size_t i = scan_to(key, 1, ',');
-    *name = kap_series_intern_name(c, unescape(kap_strn(key.p, i), true, &buf));
+    *name = intern_measurement(c, unescape(kap_strn(key.p, i), true, &buf));
     if (!*name)
         return fail_too_many_names(err);
     split_tags(key, i + 1, k);

@@ -62,6 +62,8 @@ struct kap_control_entries {
     void (*handle_task_message)(struct kap_instance *s, struct kap_str message);
     /* The kind has a history. Otherwise look-ups need not take the lock. */
     _Atomic bool has_any[KAP_CONTROL_ENTRY_KINDS];
+    /* For each limit, the first database that has met it, or NULL. */
+    _Atomic(const struct kap_sym *) limited[KAP_LASTING_LIMITS];
     /* Protects the following fields. */
     kap_mutex lock;
     /* For each kind, maps hash_subject() to a `history`. */
@@ -176,6 +178,34 @@ void kap_engine_report_overload(struct kap_engine *e, struct kap_str database, c
     kap_problem_raise(KAP_PROBLEM_WRITES_REFUSED, database,
                       "writes to database %.*s %s, as more arrive than the tasks can process", KAP_STR_ARG(database),
                       what);
+}
+
+void kap_engine_renew_limit_problems(const struct kap_engine *e)
+{
+    static const struct {
+        const char *loss, *what;
+    } texts[KAP_LASTING_LIMITS] = {
+        [KAP_LIMIT_OF_NAMES] = { "fields and points with new names", "names of measurements, tags and fields" },
+        [KAP_LIMIT_OF_DATABASES] = { "points for new databases", "databases and retention policies" },
+    };
+    for (size_t i = 0; i < KAP_LASTING_LIMITS; i++) {
+        const struct kap_sym *database = e->control_entries->limited[i];
+        if (!database)
+            continue;
+        kap_problem_raise(KAP_PROBLEM_WRITES_REFUSED, kap_sym_str(database),
+                          "%s are dropped, first in a write to database %s, as there are too many %s: stop the writer "
+                          "that keeps creating new ones, and then restart the server",
+                          texts[i].loss, database->s, texts[i].what);
+        kap_problem_limit_delay(KAP_PROBLEM_WRITES_REFUSED, kap_sym_str(database), 0);
+    }
+}
+
+void kap_engine_report_limit(struct kap_engine *e, enum kap_lasting_limit limit, struct kap_str database)
+{
+    _Atomic(const struct kap_sym *) *first = &e->control_entries->limited[limit];
+    const struct kap_sym *none = NULL;
+    if (!*first && atomic_compare_exchange_strong(first, &none, kap_sym(database)))
+        kap_engine_renew_limit_problems(e);
 }
 
 void kap_engine_note_wait(struct kap_engine *e, struct kap_str database, int64_t waited_ns)

@@ -10,7 +10,9 @@
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/data/line_message.h"
+#include "base/data/name_limit.h"
 #include "base/data/packed.h"
+#include "stream/engine/control_entries.h"
 #include "stream/engine/direct_input.h"
 #include "stream/engine/messages.h"
 #include "base/data/remote_write.h"
@@ -403,7 +405,7 @@ static int64_t parse_precision(struct kap_str precision)
 static struct kap_ingress_db *choose_ingress_db(struct kap_engine *e, const struct kap_write *w)
 {
     struct kap_ingress_db *en = kap_ingress_db_get(e, w->db, w->rp, true);
-    if (!en || w->rp.n || w->packed || has_readers(en))
+    if (w->rp.n || w->packed || (en && has_readers(en)))
         return en;
     return kap_ingress_db_get(e, w->db, KAP_STR("autogen"), true);
 }
@@ -415,6 +417,7 @@ static struct kap_input *begin_input(struct kap_engine *e, const struct kap_writ
 {
     struct kap_ingress_db *en = choose_ingress_db(e, w);
     if (!en) {
+        kap_engine_report_limit(e, KAP_LIMIT_OF_DATABASES, w->db);
         (void)kap_fail(err, KAP_ELIMIT, "too many databases and retention policies");
         return NULL;
     }
@@ -466,6 +469,19 @@ static void count_input(const struct kap_input *in)
         e->log.leave_out(e->log.ctx, in->batch.n);
 }
 
+/* Reports what the limit of names has cost the input. If that is whole points, their hosts are not dead, so the deadmen
+ * of the database skip the interval. The server's own points come from no host, and may come from a worker. */
+static void report_name_loss(const struct kap_input *in)
+{
+    const enum kap_name_loss loss = kap_line_get_name_loss(in->parser);
+    const struct kap_str database = kap_sym_str(in->db->source.db);
+    if (loss != KAP_LOST_NOTHING)
+        kap_engine_report_limit(in->engine, KAP_LIMIT_OF_NAMES, database);
+    if (loss == KAP_LOST_POINTS && !in->is_own)
+        (void)kap_engine_publish_control_entry(
+            in->engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_WRITES_REFUSED, database });
+}
+
 /* Completes an input after parsing with the status `st`, which it returns. Sets `*ret` to `in`, or frees `in` and sets
  * NULL if the failure leaves no points to keep. Ordered input is counted later, when its entry is applied. */
 static enum kap_status finish_input(struct kap_input *in, enum kap_status st, const struct kap_write *w,
@@ -473,6 +489,7 @@ static enum kap_status finish_input(struct kap_input *in, enum kap_status st, co
 {
     struct kap_engine *e = in->engine;
     *ret = NULL;
+    report_name_loss(in);
     if (st != KAP_OK)
         atomic_fetch_add(&e->parse_errors, 1);
     if (st != KAP_OK && (in->batch.n == 0 || w->all_or_nothing)) {

@@ -20,4 +20,12 @@ void kap_engine_report_overload(struct kap_engine *e, struct kap_str database, c
  * overlap. Reports an overload once the database's writes have spent some seconds more waiting than not waiting. */
 void kap_engine_note_wait(struct kap_engine *e, struct kap_str database, int64_t waited_ns);
 
+/* The limits that are reached for good, because what they count is never freed. */
+enum kap_lasting_limit { KAP_LIMIT_OF_NAMES, KAP_LIMIT_OF_DATABASES, KAP_LASTING_LIMITS };
+/* Reports that a write to the database has met the limit. The first database for which that happens has the problem
+ * WritesRefused until the server stops. Workers may call this too. */
+void kap_engine_report_limit(struct kap_engine *e, enum kap_lasting_limit limit, struct kap_str database);
+/* Keeps the problems of kap_engine_report_limit() open. The periodic checks call it. */
+void kap_engine_renew_limit_problems(const struct kap_engine *e);
+
 #endif

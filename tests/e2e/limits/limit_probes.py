@@ -90,7 +90,7 @@ def fill(send, reason=None, step=1, margin=0):
 
 
 def write_names(test, first):
-    return write(test, '\n'.join('m v=0,' + ','.join(f'f{i + k}=1' for k in range(64)) for i in range(first, first + 8192, 64)), 'machine')
+    return write(test, '\n'.join('m ' + ','.join(f'f{i + k}=1' for k in range(64)) for i in range(first, first + 8192, 64)), 'machine')
 
 
 def send_line(kind, make_line):

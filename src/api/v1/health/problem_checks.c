@@ -19,6 +19,7 @@
 #include "storage/disk.h"
 #include "tasks/task.h"
 #include "stream/engine/control_entries.h"
+#include "stream/engine/overload.h"
 #include "stream/engine/recovery.h"
 
 /* Points may wait this long for an InfluxDB server before that is a problem. */
@@ -244,6 +245,8 @@ static void check_server(struct check *c)
         kap_problem_raise(KAP_PROBLEM_DISK_FAILS, KAP_STR(""), "%s", disk.p);
     else if (api->input_log && kap_input_log_get_warning(api->input_log, &input))
         kap_problem_raise(KAP_PROBLEM_INPUT_LOG_INCOMPLETE, KAP_STR(""), "%s", input.p);
+    if (api->engine)
+        kap_engine_renew_limit_problems(api->engine);
     kap_problems_check_guests(api);
     kap_damage_each(raise_damage, NULL);
     kap_crash_notices_each(raise_crash, NULL);
