@@ -103,8 +103,8 @@ struct kap_logged_shape {
     uint32_t family, n;
     /* Names and types. */
     struct kap_field *fields;
-    /* A name has exceeded the cache's limit on distinct names, so points with this shape are skipped. */
-    bool is_rejected;
+    /* The number of fields whose keys are NULL (base/data/name_limit.h). Points with this shape lose them. */
+    uint32_t nunnamed;
     /* The copy of this shape in `shared_shapes`, or else in the latest batch that used it. */
     struct kap_line_shape *copy;
     /* Number of the batch that owns `copy`. */

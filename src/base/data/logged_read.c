@@ -91,6 +91,7 @@ static void get_shape(struct kap_logged_names *names, struct kap_reader *in)
 {
     struct kap_logged_shape s = { .family = get_number(in, names->nfamilies, "family") };
     s.n = (uint32_t)kap_get_count(in, "fields");
+    const bool is_needed = !in->bad && !is_left_out(names, s.family);
     s.fields = KAP_ARENA_ARRAY(names->arena, struct kap_field, (size_t)s.n + 1);
     for (uint32_t k = 0; k < s.n && !in->bad; k++) {
         const struct kap_str name = kap_get_bytes(in, "field");
@@ -98,8 +99,8 @@ static void get_shape(struct kap_logged_names *names, struct kap_reader *in)
         if (type != KAP_FLOAT && type != KAP_INT && type != KAP_BOOL && type != KAP_STRING)
             kap_reader_fail(in, "type");
         else
-            s.fields[k] = (struct kap_field){ kap_series_intern_name(names->cache, name), { .type = type } };
-        s.is_rejected |= !s.fields[k].key;
+            s.fields[k] = (struct kap_field){ is_needed ? kap_intern_logged_name(name) : NULL, { .type = type } };
+        s.nunnamed += !s.fields[k].key;
     }
     KAP_GROW(names->shapes, names->shapes_cap, names->nshapes + 1);
     if (!in->bad)
@@ -299,12 +300,12 @@ static const struct kap_line_shape *get_batch_shape(struct block_reader *r, stru
 }
 
 /* Returns the series of a point, or NULL if the point is to be skipped: the caller has not selected its family by
- * setting `source`, or the cache rejects the series or the name of a field. */
+ * setting `source`, or the cache rejects the series, or no field has a name. */
 static const struct kap_logged_series *find_wanted_series(struct kap_logged_names *names,
                                                           const struct kap_logged_shape *shape, size_t number)
 {
-    const bool is_wanted = names->families[shape->family].source && !shape->is_rejected &&
-                           kap_logged_get_series(names, number);
+    const bool has_fields = shape->nunnamed == 0 || shape->nunnamed < shape->n;
+    const bool is_wanted = names->families[shape->family].source && has_fields && kap_logged_get_series(names, number);
     return is_wanted ? &names->series[number] : NULL;
 }
 
@@ -315,11 +316,28 @@ static union kap_cell *reserve_cells(struct kap_line_batch *b, uint32_t n)
     return b->cells + b->ncells;
 }
 
+/* Returns a shape with the values of the reserved cells, but without the fields that have no name. */
+static const struct kap_line_shape *copy_named_fields(struct kap_line_batch *b, const struct kap_logged_shape *logged)
+{
+    struct kap_line_shape *shape = kap_line_shape_new(b, logged->n - logged->nunnamed);
+    struct kap_field *to = shape->fields;
+    shape->has_values = true;
+    for (uint32_t k = 0; k < logged->n; k++) {
+        if (!logged->fields[k].key)
+            continue;
+        to->key = logged->fields[k].key;
+        kap_cell_get(logged->fields[k].v.type, b->cells[b->ncells + k], &to->v);
+        to++;
+    }
+    return shape;
+}
+
 /* Appends a point. Unless the fields are skipped, its values are in the reserved cells. */
 static void add_point(struct block_reader *r, const struct kap_logged_series *s, struct kap_logged_shape *logged)
 {
     struct kap_line_batch *b = r->out;
     const struct kap_line_shape *shape = r->names->skips_fields ? &kap_line_no_fields
+                                         : logged->nunnamed     ? copy_named_fields(b, logged)
                                                                 : get_batch_shape(r, logged, s->cached);
     KAP_GROW(b->points, b->cap, b->n + 1);
     b->points[b->n++] = (struct kap_line_point){ s->cached, r->time_ns, shape, (uint32_t)b->ncells, s->cached_id };

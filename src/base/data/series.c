@@ -11,6 +11,7 @@
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
 #include "base/containers/table.h"
+#include "base/data/name_limit.h"
 #include "base/data/tags_private.h"
 #include "base/threads/lock.h"
 
@@ -309,6 +310,23 @@ static const struct kap_sym *intern_within(size_t max_names, struct kap_str name
 const struct kap_sym *kap_series_intern_name(struct kap_series_cache *c, struct kap_str name)
 {
     return intern_within(c->max_names, name);
+}
+
+static _Atomic size_t max_logged_names;
+
+void kap_limit_logged_names(size_t max_names)
+{
+    max_logged_names = max_names;
+}
+
+size_t kap_get_logged_name_limit(void)
+{
+    return max_logged_names;
+}
+
+const struct kap_sym *kap_intern_logged_name(struct kap_str name)
+{
+    return intern_within(max_logged_names, name);
 }
 
 /* Measurements and tag keys have the reserves that name_limit.h explains. That of tag keys is the larger one, because

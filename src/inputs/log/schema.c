@@ -3,6 +3,7 @@
 #include "inputs/log/schema.h"
 
 #include "base/containers/map.h"
+#include "base/data/name_limit.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "inputs/log/own_series.h"
@@ -72,6 +73,8 @@ static void add_fields(struct measurement *m, const struct kap_logged_shape *sha
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     for (uint32_t k = 0; k < shape->n; k++) {
+        if (!shape->fields[k].key)
+            continue;
         kap_buf_reset(&key);
         kap_buf_add(&key, kap_sym_str(shape->fields[k].key));
         kap_buf_addc(&key, '\0');
@@ -261,6 +264,7 @@ void kap_log_schema_write(const char *folder, const struct kap_log_schema_query 
     void *value;
     size_t n = 0;
     kap_own_series_init(&s.own);
+    kap_series_limit_names(s.own.cache, kap_get_logged_name_limit());
     if (folder)
         collect_schema(folder, &s);
     struct measurement **v = KAP_ARENA_ARRAY(s.arena, struct measurement *, kap_map_len(s.measurements) + 1);

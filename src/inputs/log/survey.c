@@ -2,6 +2,7 @@
 #include "inputs/log/survey.h"
 
 #include "base/containers/map.h"
+#include "base/data/name_limit.h"
 #include "base/memory/mem.h"
 #include "inputs/log/reader.h"
 
@@ -153,6 +154,7 @@ struct kap_survey *kap_survey_new(const char *folder, int64_t after_ns)
     struct pass pass = { survey, kap_map_new(), KAP_ARRAY(struct kap_surveyed_series *, SERIES_MAX) };
     survey->arena = kap_arena_new();
     kap_own_series_init(&survey->own);
+    kap_series_limit_names(survey->own.cache, kap_get_logged_name_limit());
     const struct kap_log_query query = { .cache = survey->own.cache,
                                          .source_of = select_source,
                                          .ctx = &pass,

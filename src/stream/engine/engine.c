@@ -3,6 +3,7 @@
 #include "stream/engine/core.h"
 
 #include "base/daemon/stopping.h"
+#include "base/data/name_limit.h"
 #include "base/memory/mem.h"
 #include "base/system/processors.h"
 #include "stream/engine/control_entries.h"
@@ -59,6 +60,7 @@ enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap
     const struct kap_series_hooks hooks = { e, kap_input_on_new_family, kap_input_on_series_retired };
     e->cache = kap_series_cache_new(e->limits.max_series, &hooks);
     kap_series_limit_names(e->cache, e->limits.max_names);
+    kap_limit_logged_names(e->limits.max_names / 2);
     e->ingress_dbs = kap_map_new();
     e->control_entries = kap_control_entries_new();
     e->tasks = kap_map_new();

@@ -29,8 +29,10 @@ struct kap_past_input {
 static const struct kap_source *find_source(void *input, const struct kap_logged_family *f)
 {
     const struct kap_past_input *in = input;
-    const struct kap_measurement m = { kap_ingress_db_get(in->engine, f->db, f->rp, true),
-                                       kap_series_intern_name(in->engine->cache, f->name) };
+    /* The names that tasks select exist already. Creating others would bring back a flood of them after a restart. */
+    if (!kap_sym_find(f->db) || !kap_sym_find(f->rp))
+        return NULL;
+    const struct kap_measurement m = { kap_ingress_db_get(in->engine, f->db, f->rp, true), kap_sym_find(f->name) };
     return m.db && kap_measurements_contain(in->measurements, m) ? &m.db->source : NULL;
 }
 

@@ -6,7 +6,7 @@ import sys
 import unittest
 
 from cluster import soak_only, wait_equal, wait_for
-from problem_scene import Scene
+from problem_scene import Scene, restart
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 NAMES = 1 << 18  # The limit with little memory.
@@ -54,6 +54,18 @@ class Names(Site):
         self.await_page('h1')
         self.await_page('h2')
         self.expect_problem('app', 'names')
+
+    def test_a_restart_frees_the_names_although_the_input_log_has_them(self):
+        self.start()
+        self.flood('machine', 'system')
+        self.assertEqual(self.write('system,host=h1 brand_new=1'), 400)
+        self.assertEqual(self.write(f'system,host=h1 id{NAMES - 20000}=1,load=99'), 204)
+        self.await_page('h1')
+        restart(self.server)
+        self.server.client('kapacitor', 'status', check=False)
+        self.assertIn('"id0"', json.dumps(self.server.get('/input/schema')))
+        self.assertEqual(self.write('system,host=h1 brand_new=1'), 204)
+        self.assertEqual(self.scene.list_problems('WritesRefused'), [])
 
     def test_a_member_keeps_those_fields_of_the_points_of_another(self):
         self.start(2)

@@ -3,6 +3,7 @@
 
 #include "base/data/cell.h"
 #include "base/data/logged.h"
+#include "base/data/name_limit.h"
 #include "base/memory/mem.h"
 #include "inputs/log/own_series.h"
 
@@ -196,6 +197,34 @@ TEST(a_dictionary_that_selects_its_families_copies_only_the_keys_that_it_will_lo
     assert_string_equal(got.p, wanted.p);
     assert_int_equal(kap_series_cache_len(reading.series.cache), HOSTS);
     kap_logged_names_done(&selecting);
+    close_codec(&reading);
+    close_codec(&writing);
+}
+
+TEST(beyond_the_limit_of_names_points_keep_their_known_fields)
+{
+    KAP_AUTO_BUF struct kap_buf names = { 0 }, block = { 0 }, wanted = { 0 }, got = { 0 };
+    struct codec writing, reading;
+    open_codec(&writing, UINT32_MAX);
+    open_codec(&reading, UINT32_MAX);
+    const struct kap_logged_blocks encoded = encode_lines(
+        &writing, "a other=1,s=\"x\",v=2i 1\na other=3 2\na other=4,s=\"y\",v=5i 3\na v=6i 4\n");
+    kap_buf_add(&names, encoded.names);
+    kap_buf_add(&block, encoded.spans);
+    kap_buf_add(&block, encoded.points);
+    for (char *name; (name = memmem(names.p, names.n, "other", 5));)
+        name[0] = 'O'; /* This process has never seen that name. */
+    (void)encode_lines(&reading, "a s=\"x\",v=2i 1\na s=\"y\",v=5i 3\na v=6i 4\n");
+    describe_points(&reading.batch, "", &wanted);
+    struct kap_logged_names limited = { .cache = reading.series.cache, .source_of = select_family_a, .ctx = &reading };
+    kap_limit_logged_names(1);
+    (void)kap_intern_logged_name(KAP_STR("the last new name"));
+    assert_true(kap_logged_read_names(&limited, kap_buf_str(&names)));
+    kap_limit_logged_names(0);
+    assert_true(kap_logged_read_points(&limited, kap_buf_str(&block), &reading.batch));
+    describe_points(&reading.batch, "", &got);
+    assert_string_equal(got.p, wanted.p);
+    kap_logged_names_done(&limited);
     close_codec(&reading);
     close_codec(&writing);
 }
