@@ -11,6 +11,7 @@
 #include "base/memory/mem.h"
 #include "base/threads/timer.h"
 #include "cluster/alerts/alerts.h"
+#include "storage/disk.h"
 
 /* Time between rounds. */
 #define ROUND_NS (5 * KAP_S)
@@ -60,6 +61,8 @@ struct kap_monitor {
     int64_t stood_back_ns;
     /* A JSON array of the alerts to post at the end of the current round. */
     json_t *posts;
+    /* The problem of the disk at the start, until the first round has reported it. Otherwise empty. */
+    struct kap_buf first_disk_problem;
 };
 
 /* --- labels --- */
@@ -238,9 +241,21 @@ void kap_monitor_set_standing_back(struct kap_monitor *m, bool stands_back)
         m->stood_back_ns = kap_clock_wall(m->api->clock);
 }
 
+/* Gives a disk that has failed at the start its alert at once, even if it works by now. The previous process could not
+ * store that it had sent this alert, so its receivers get a recovery only if it is opened again. */
+static void raise_first_disk_problem(struct kap_monitor *m)
+{
+    if (m->first_disk_problem.n == 0 || waits_for_return(m, KAP_PROBLEM_DISK_FAILS))
+        return;
+    kap_problem_raise(KAP_PROBLEM_DISK_FAILS, KAP_STR(""), "%s", m->first_disk_problem.p);
+    kap_problem_limit_delay(KAP_PROBLEM_DISK_FAILS, KAP_STR(""), 0);
+    kap_buf_reset(&m->first_disk_problem);
+}
+
 void kap_monitor_update_alerts(struct kap_monitor *m)
 {
     m->clock_spread_ns = kap_problems_run_checks(m->api, true).clock_spread_ns;
+    raise_first_disk_problem(m);
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     const struct kap_problem_list list = kap_problems_list(arena);
     m->round++;
@@ -285,6 +300,7 @@ static bool is_killed_repeatedly(void)
 
 void kap_monitor_start(struct kap_monitor *m)
 {
+    (void)kap_disk_describe_problem(m->api->disk, &m->first_disk_problem);
     kap_timer_start(&m->timer, "monitor", run_round, m, is_killed_repeatedly() ? HASTY_ROUND_NS : ROUND_NS);
 }
 
@@ -300,5 +316,6 @@ void kap_monitor_free(struct kap_monitor *m)
         kap_map_free(m->alerts[kind]);
         free_alert(m->overflow[kind]);
     }
+    kap_buf_done(&m->first_disk_problem);
     kap_free(m);
 }

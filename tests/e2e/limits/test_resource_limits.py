@@ -2,14 +2,16 @@
 import contextlib
 import json
 import pathlib
+import shutil
 import socket
+import subprocess
 import sys
 import threading
 import time
 import unittest
 
 from backlog import Overload
-from cluster import wait_equal, wait_for
+from cluster import requires, wait_equal, wait_for
 from problem_scene import Scene, edit_config
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -163,6 +165,22 @@ class Disk(Site):
         self.assert_waits_for_sync('/audit/', lambda: self.server.request('POST', '/kapacitor/v1/alerts/silences', silence))
         self.assert_waits_for_sync('/catalog.db', lambda: self.server.request('POST', '/kapacitor/v1/alerts/silences', silence))
         self.assert_waits_for_sync('/alert.db', lambda: self.server.request('POST', '/v2/alerts', {'message': 'The backup has failed'}))
+
+
+@requires('namespaces')
+class FullDisk(Site):
+    def test_a_start_on_a_full_disk_ends_the_alert_that_the_previous_process_could_not_store(self):
+        folder = self.server.folder / 'data'
+        folder.mkdir()
+        subprocess.run(['mount', '-t', 'tmpfs', '-o', 'size=16m', 'tmpfs', folder], check=True)
+        self.scene.callback(subprocess.run, ['umount', '-l', folder])
+        self.scene.start()
+        self.server.stop()
+        (folder / 'ballast').write_bytes(bytes(shutil.disk_usage(folder).free))
+        self.server.start()
+        wait_for('the start', lambda: self.server.log.read_text().count('msg=started ') == 2, 60)
+        (folder / 'ballast').unlink()
+        wait_equal('the recovery', lambda: self.scene.list_levels('DiskFails', {}), ['CRITICAL', 'OK'], 60)
 
 
 class Workers(Site):
