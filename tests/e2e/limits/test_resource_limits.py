@@ -183,6 +183,35 @@ class FullDisk(Site):
         wait_equal('the recovery', lambda: self.scene.list_levels('DiskFails', {}), ['CRITICAL', 'OK'], 60)
 
 
+class Files(Site):
+    def test_a_recording_with_a_line_well_above_the_limit_is_refused(self):
+        folder = self.server.folder / 'data/replay'
+        folder.mkdir(parents=True)
+        for name, size in ('fits', (4 << 20) - 100), ('long', (4 << 20) + (128 << 10)):
+            (folder / f'{name}.srpl').write_text(f'machine\nautogen\nm v="{"x" * size}" 1\n')
+        self.scene.start()
+        self.scene.define('t', 'stream|from()')
+        self.server.client('kapacitor', 'replay', '-task', 't', '-recording', 'fits')
+        status, text = self.server.client('kapacitor', 'replay', '-task', 't', '-recording', 'long', check=False)
+        self.assertNotEqual(status, 0)
+        self.assertIn('a line has more than', text)
+
+    def test_a_folder_that_is_too_deep_is_refused_unless_a_link_makes_a_loop(self):
+        def reload():
+            return self.server.request('POST', '/kapacitor/v1/sideload/reload')
+        self.scene.start()
+        top = self.server.folder / 'values'
+        deepest = top.joinpath(*'d' * 32)
+        deepest.mkdir(parents=True)
+        (top / 'self').symlink_to('.')
+        self.scene.define('t', f"stream|from()|sideload().source('file://{top}').order('all.yml').field('limit', 0.5)")
+        self.assertEqual(reload()[0], 204)
+        (deepest / 'd').mkdir()
+        status, text = reload()
+        self.assertGreaterEqual(status, 400)
+        self.assertIn('more than 32 deep', text)
+
+
 class Workers(Site):
     def expect_overload(self, text):
         problem, = wait_for('the problem', lambda: self.scene.list_problems('WritesRefused'))

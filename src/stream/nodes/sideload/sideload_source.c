@@ -230,8 +230,28 @@ static enum kap_status check_unreadable(const struct values *v, const char *rel,
     return KAP_OK;
 }
 
+/* A folder that is being loaded. */
+struct folder {
+    /* NULL for the source itself. */
+    const struct folder *parent;
+    dev_t device;
+    ino_t inode;
+    int depth;
+    /* A link has led back to a folder above. Such a path is endless, so it is cut at DEPTH_MAX without an error. */
+    bool is_in_loop;
+};
+
+static struct folder describe_subfolder(const struct folder *parent, const struct stat *st)
+{
+    struct folder sub = { parent, st->st_dev, st->st_ino, parent->depth + 1, parent->is_in_loop };
+    for (const struct folder *above = parent; above; above = above->parent)
+        sub.is_in_loop |= above->device == sub.device && above->inode == sub.inode;
+    return sub;
+}
+
 /* Loads a folder and its subfolders, and closes `fd`. `prefix` is the folder's path relative to the source. */
-static enum kap_status load_dir(struct values *v, int fd, const char *prefix, int depth, struct kap_error *err)
+static enum kap_status load_dir(struct values *v, int fd, const char *prefix, const struct folder *folder,
+                                struct kap_error *err)
 {
     DIR *dir = fdopendir(fd); /* The stream takes ownership of `fd`. */
     enum kap_status status = KAP_OK;
@@ -248,9 +268,14 @@ static enum kap_status load_dir(struct values *v, int fd, const char *prefix, in
             status = check_unreadable(v, rel, errno, err);
         } else if (S_ISREG(st.st_mode)) {
             status = load_file(v, dirfd(dir), e->d_name, rel, err);
-        } else if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX) {
-            const int sub = openat(dirfd(dir), e->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-            status = sub >= 0 ? load_dir(v, sub, rel, depth + 1, err) : check_unreadable(v, rel, errno, err);
+        } else if (S_ISDIR(st.st_mode)) {
+            const struct folder below = describe_subfolder(folder, &st);
+            if (below.depth <= DEPTH_MAX) {
+                const int sub = openat(dirfd(dir), e->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+                status = sub >= 0 ? load_dir(v, sub, rel, &below, err) : check_unreadable(v, rel, errno, err);
+            } else if (!below.is_in_loop) {
+                status = kap_fail(err, KAP_ELIMIT, "the folder \"%s\" is more than %d deep", rel, DEPTH_MAX);
+            }
         }
     }
     closedir(dir);
@@ -260,9 +285,12 @@ static enum kap_status load_dir(struct values *v, int fd, const char *prefix, in
 static enum kap_status load_files(const struct kap_sideload_source *s, struct values *v, struct kap_error *err)
 {
     const int fd = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct stat st = { 0 };
+    if (fd >= 0)
+        (void)fstat(fd, &st);
     if (fd < 0)
         (void)kap_fail(err, KAP_EIO, "lstat %s: %s", s->dir, strerror(errno));
-    else if (load_dir(v, fd, "", 0, err) == KAP_OK)
+    else if (load_dir(v, fd, "", &(struct folder){ .device = st.st_dev, .inode = st.st_ino }, err) == KAP_OK)
         return KAP_OK;
     return kap_wrap(err, "failed to update sideload cache for source file \"%s\"", s->dir);
 }
