@@ -2,14 +2,16 @@
 import contextlib
 import json
 import pathlib
+import shutil
 import socket
+import subprocess
 import sys
 import threading
 import time
 import unittest
 
 from backlog import Overload
-from cluster import wait_equal, wait_for
+from cluster import requires, wait_equal, wait_for
 from problem_scene import Scene, edit_config
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -163,6 +165,51 @@ class Disk(Site):
         self.assert_waits_for_sync('/audit/', lambda: self.server.request('POST', '/kapacitor/v1/alerts/silences', silence))
         self.assert_waits_for_sync('/catalog.db', lambda: self.server.request('POST', '/kapacitor/v1/alerts/silences', silence))
         self.assert_waits_for_sync('/alert.db', lambda: self.server.request('POST', '/v2/alerts', {'message': 'The backup has failed'}))
+
+
+@requires('namespaces')
+class FullDisk(Site):
+    def test_a_start_on_a_full_disk_ends_the_alert_that_the_previous_process_could_not_store(self):
+        folder = self.server.folder / 'data'
+        folder.mkdir()
+        subprocess.run(['mount', '-t', 'tmpfs', '-o', 'size=16m', 'tmpfs', folder], check=True)
+        self.scene.callback(subprocess.run, ['umount', '-l', folder])
+        self.scene.start()
+        self.server.stop()
+        (folder / 'ballast').write_bytes(bytes(shutil.disk_usage(folder).free))
+        self.server.start()
+        wait_for('the start', lambda: self.server.log.read_text().count('msg=started ') == 2, 60)
+        (folder / 'ballast').unlink()
+        wait_equal('the recovery', lambda: self.scene.list_levels('DiskFails', {}), ['CRITICAL', 'OK'], 60)
+
+
+class Files(Site):
+    def test_a_recording_with_a_line_well_above_the_limit_is_refused(self):
+        folder = self.server.folder / 'data/replay'
+        folder.mkdir(parents=True)
+        for name, size in ('fits', (4 << 20) - 100), ('long', (4 << 20) + (128 << 10)):
+            (folder / f'{name}.srpl').write_text(f'machine\nautogen\nm v="{"x" * size}" 1\n')
+        self.scene.start()
+        self.scene.define('t', 'stream|from()')
+        self.server.client('kapacitor', 'replay', '-task', 't', '-recording', 'fits')
+        status, text = self.server.client('kapacitor', 'replay', '-task', 't', '-recording', 'long', check=False)
+        self.assertNotEqual(status, 0)
+        self.assertIn('a line has more than', text)
+
+    def test_a_folder_that_is_too_deep_is_refused_unless_a_link_makes_a_loop(self):
+        def reload():
+            return self.server.request('POST', '/kapacitor/v1/sideload/reload')
+        self.scene.start()
+        top = self.server.folder / 'values'
+        deepest = top.joinpath(*'d' * 32)
+        deepest.mkdir(parents=True)
+        (top / 'self').symlink_to('.')
+        self.scene.define('t', f"stream|from()|sideload().source('file://{top}').order('all.yml').field('limit', 0.5)")
+        self.assertEqual(reload()[0], 204)
+        (deepest / 'd').mkdir()
+        status, text = reload()
+        self.assertGreaterEqual(status, 400)
+        self.assertIn('more than 32 deep', text)
 
 
 class Workers(Site):
