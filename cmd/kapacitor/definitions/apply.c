@@ -959,7 +959,7 @@ static void apply_differences(struct kap_client *c, const struct definitions *wa
     struct outcome *inhibitions = store_kind(c, wanted, current, DEFINITION_INHIBITION, r);
     /* Handlers are stored before tasks, whose first alerts they would otherwise miss, but are reported after them. */
     struct outcome *handlers = store_kind(c, wanted, current, DEFINITION_HANDLER, r);
-    (void)finish_kind(c, wanted, current, DEFINITION_INHIBITION, inhibitions, r); /* They may share a file. */
+    (void)finish_kind(c, wanted, current, DEFINITION_INHIBITION, inhibitions, r); /* Both may be in one file. */
     if (apply_kind(c, wanted, current, DEFINITION_TEMPLATE, r))
         refresh_tasks(c, current, r);
     (void)apply_kind(c, wanted, current, DEFINITION_TASK, r);

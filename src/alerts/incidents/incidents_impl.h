@@ -69,7 +69,7 @@ struct episode {
      * NO_LOCATION. */
     uint8_t affected;
     size_t order;
-    /* It is NULL until the episode is grouped. */
+    /* The incident is NULL until the episode is grouped. */
     struct incident *incident;
     /* The allocations that hold the acknowledgement's strings, the locations and the title in `info`. */
     char *ack_memory, *location_memory, *title_memory;

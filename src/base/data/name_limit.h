@@ -1,5 +1,5 @@
-/* What happens at the limit of names (kap_series_limit_names()). A name that a task mentions is always known, so a
- * point loses only its new fields. A point with a new measurement or tag key is rejected, because without the tag it
+/* Defines the losses at the limit of names (kap_series_limit_names()). A name that a task mentions is always known, so
+ * a point loses only its new fields. A point with a new measurement or tag key is rejected, because without the tag it
  * would count for another series, whose alert it could end. These names have a reserve beyond the limit, so that a
  * flood of field names does not affect them. */
 #ifndef KAP_BASE_DATA_NAME_LIMIT_H

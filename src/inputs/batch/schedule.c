@@ -315,7 +315,7 @@ static void note_outcome(const struct batch_query *q)
     kap_store_end_query(&s->limiter, &q->scheduled->attempts, q->outcome);
     if (q->outcome != KAP_STORE_FAILED || kap_store_is_query_at_fault(&q->scheduled->attempts))
         return;
-    s->only_scrapes_until_ns = 0; /* It may return with other flags. */
+    s->only_scrapes_until_ns = 0; /* The store may return with other flags. */
     kap_free(s->last_error);
     s->last_error = kap_strdup(q->err.msg);
     if (was_failing || !s->limiter.failing)

@@ -544,7 +544,7 @@ static enum kap_status release_targets(const struct targets *t, struct kap_error
 enum kap_status kap_alert_delete_silence(const struct kap_api *api, struct kap_str id, struct kap_error *err)
 {
     kap_lock(&acknowledge_lock);
-    const enum kap_status st = alert_delete_silence_with_heirs(api, id, err);
+    const enum kap_status st = alert_delete_silence_with_inherited(api, id, err);
     kap_unlock(&acknowledge_lock);
     return st;
 }

@@ -22,7 +22,7 @@ struct search {
     /* The results of covers_given_up_alert(), by incident and filter. */
     json_t *known;
     /* The IDs of the silences to delete, and the definitions of those to store again. */
-    json_t *heirs, *changed;
+    json_t *inherited, *changed;
 };
 
 /* Returns the ID of an alert's incident, or an empty text if it has none or `a` is NULL. */
@@ -67,7 +67,7 @@ static bool covers_given_up_alert(const struct search *s, const struct kap_silen
 }
 
 /* Returns whether `ack` was inherited from the deleted acknowledgement, directly or through other alerts. */
-static bool is_heir(const struct search *s, const struct kap_silence *ack)
+static bool is_inherited_from_deleted(const struct search *s, const struct kap_silence *ack)
 {
     const struct kap_silence *from = s->deleted;
     const struct kap_str prefix = KAP_STR(KAP_INHERITED_ID_PREFIX);
@@ -94,8 +94,8 @@ static void examine_silence(void *ctx, const struct kap_silence *silence)
     json_t *definition = NULL;
     if (!silence->is_acknowledgement || silence->nalerts == 0)
         return;
-    if (is_heir(s, silence)) {
-        json_array_append_new(s->heirs, json_stringn(silence->id.p, silence->id.n));
+    if (is_inherited_from_deleted(s, silence)) {
+        json_array_append_new(s->inherited, json_stringn(silence->id.p, silence->id.n));
         return;
     }
     for (size_t i = 0; i < silence->nalerts; i++) {
@@ -114,10 +114,10 @@ static void examine_silence(void *ctx, const struct kap_silence *silence)
 static enum kap_status apply_changes(const struct search *s, struct kap_error *err)
 {
     const int64_t now_ns = kap_clock_wall(s->api->clock);
-    for (size_t i = 0; i < json_array_size(s->heirs); i++) {
+    for (size_t i = 0; i < json_array_size(s->inherited); i++) {
         const enum kap_status st = kap_stored_silences_drop(s->api->silences,
-                                                            kap_json_text(json_array_get(s->heirs, i)), err);
-        if (st != KAP_OK && st != KAP_ENOTFOUND) /* Its alert may have ended meanwhile. */
+                                                            kap_json_text(json_array_get(s->inherited, i)), err);
+        if (st != KAP_OK && st != KAP_ENOTFOUND) /* The alert may have ended meanwhile. */
             return st;
     }
     for (size_t i = 0; i < json_array_size(s->changed); i++) {
@@ -128,8 +128,8 @@ static enum kap_status apply_changes(const struct search *s, struct kap_error *e
     return KAP_OK;
 }
 
-/* Deletes the heirs of `deleted`, which may be NULL. The other acknowledgements that cover one of the `entries` keep
- * their alerts, but no longer pass to later ones. */
+/* Deletes what was inherited from `deleted`, which may be NULL. The other acknowledgements that cover one of the
+ * `entries` keep their alerts, but no longer pass to later ones. */
 static enum kap_status end_inheritance(const struct kap_api *api, const json_t *entries,
                                        const struct kap_silence *deleted, struct kap_error *err)
 {
@@ -142,12 +142,12 @@ static enum kap_status end_inheritance(const struct kap_api *api, const json_t *
                         .listing = kap_listing_new(api->topics),
                         .arena = arena,
                         .known = json_object(),
-                        .heirs = json_array(),
+                        .inherited = json_array(),
                         .changed = json_array() };
     kap_silences_each(kap_stored_silences_registry(api->silences), examine_silence, &s);
     const enum kap_status st = apply_changes(&s, err);
     json_decref(s.changed);
-    json_decref(s.heirs);
+    json_decref(s.inherited);
     json_decref(s.known);
     kap_listing_free(s.listing);
     return st;
@@ -171,7 +171,7 @@ static void copy_if_wanted(void *ctx, const struct kap_silence *silence)
         l->definition = make_definition(silence);
 }
 
-enum kap_status alert_delete_silence_with_heirs(const struct kap_api *api, struct kap_str id, struct kap_error *err)
+enum kap_status alert_delete_silence_with_inherited(const struct kap_api *api, struct kap_str id, struct kap_error *err)
 {
     struct lookup l = { .id = id };
     struct kap_silence deleted;

@@ -15,6 +15,7 @@
 enum kap_status alert_end_inheritance(const struct kap_api *api, const json_t *entries, struct kap_error *err);
 /* Deletes a silence. For an acknowledgement, this also deletes those that were inherited from it, and no later alert
  * inherits in its place. Returns KAP_ENOTFOUND if there is no such silence. */
-enum kap_status alert_delete_silence_with_heirs(const struct kap_api *api, struct kap_str id, struct kap_error *err);
+enum kap_status alert_delete_silence_with_inherited(const struct kap_api *api, struct kap_str id,
+                                                    struct kap_error *err);
 
 #endif
