@@ -12,10 +12,11 @@ import sys
 import time
 import unittest
 from collections.abc import Callable
+from urllib.parse import urlsplit
 
 import console_site
-from console_site import DB, MEMORY
-from cluster import soak_only, wait_equal, wait_for
+from console_site import DB, MEMORY, PASSWORD
+from cluster import Cluster, soak_only, wait_equal, wait_for
 from test_console import BUILD
 
 
@@ -34,6 +35,7 @@ class Action:
     rival_says: tuple = ()
     rival_changes: dict = dataclasses.field(default_factory=dict)  # What her action still changes then.
     spoils_undo: Callable | None = None  # What ben does between her action and her Undo, which must then be refused.
+    more_facts: Callable = lambda site: {}  # Reads the facts that concern only this action.
 
 
 def call(method, path, body=None, user='ben'):
@@ -79,6 +81,84 @@ def make_dead_letter(site):
 def delete_dead_letter(site):
     for letter in site.call('GET', '/alerts/dead-letters')['dead-letters']:
         site.call('DELETE', f'/alerts/dead-letters/{letter["id"]}')
+
+
+def read_password(site):
+    return {'password of ann': next(password for password in (PASSWORD, 'her-new-secret', 'set-by-ben')
+                                    if site.member.request('POST', '/kapacitor/v1/login', {'name': 'ann', 'password': password})[0] == 200)}
+
+
+def make_responder(site):
+    """Only a user who may not change definitions gets the dialog for her own contacts. No mail is due within an hour."""
+    site.call('POST', '/config/smtp/', {'set': {'enabled': True, 'host': '127.0.0.1', 'port': urlsplit(site.sink.url).port, 'from': 'k@example.org'}})
+    site.call('PATCH', '/users/ann', {'type': 'normal', 'permissions': ['respond_api']})
+    site.call('POST', '/me/contacts', {'medium': 'mail', 'to': 'ann@example.org', 'after': '1h'}, 'ann')
+
+
+def replace_contacts_of_ann(site):
+    site.call('POST', '/oncall/people', {'id': 'ann', 'contacts': [{'kind': 'post', 'options': {'url': site.sink.url}},
+                                                                   {'kind': 'smtp', 'after': '1h', 'options': {'to': ['desk@example.org']}}]})
+
+
+def read_own_mail(site):
+    return {'mail of ann': [to for contact in site.call('GET', '/oncall/people/ann')['contacts'] for to in contact['options'].get('to', [])]}
+
+
+def alternate_ann_and_eva(site):
+    """Ann's week has begun two days ago."""
+    start = datetime.datetime.now(datetime.UTC) - datetime.timedelta(days=2)
+    site.define_schedule('db', 'ann', rotations=[{'people': ['ann', 'eva'], 'change': '00:00', 'every': 7, 'from': f'{start:%F}'}])
+
+
+def remove_eva(site):
+    site.define_schedule('db', 'ann')
+    site.call('DELETE', '/oncall/people/eva')
+
+
+def read_next_shift(site):
+    return {'next in db': next(schedule['next'] for schedule in site.call('GET', '/oncall')['schedules'] if schedule['id'] == 'db')}
+
+
+def stop_disk_data(site):
+    """A cell forwards alerts of both teams, and stops. The alerts of the site's own rule would take five minutes to count as without data."""
+    config = f'[[kafka-input]]\ncell = 0\ncells = 2\n[alertmanager]\nenabled = true\nurl = "{site.member.url}"\nusername = "ben"\npassword = "{PASSWORD}"\n'
+    cell = site.enterContext(Cluster(site.build, ('cell',), config)).start().members[0]
+    cell.post('/alerts/topics/ops/handlers', {'id': 'top', 'kind': 'alertmanager', 'options': {'forward': True, 'timeout': '1s'}})
+    cell.post('/tasks', {'id': 'disk', 'status': 'enabled', 'script': MEMORY.replace("'mem'", "'disk'").replace('mem:', 'disk:')})
+    cell.write(''.join(f'disk,dc=ams,host={host},team={host[:-2]} used=99\n' for host in ('db-0', 'db-1', 'web-0')), db='telegraf')
+    wait_equal('the open alerts', lambda: site.call('GET', '/alerts/events')['total'], 15)
+    cell.stop()
+    wait_equal('the alerts without data', lambda: len(read_alerts_without_data(site)), 3)
+
+
+def read_alerts_without_data(site):
+    return {alert['id']: 'no data' for alert in site.call('GET', '/alerts/events?state=free,taken,silenced&filter=no-data%3Dtrue')['events']}
+
+
+def start_second_server(site):
+    site.second = site.enterContext(Cluster(site.build, ('serverB',))).start().members[0]
+
+
+def add_second_server(site):
+    site.second_id = site.call('POST', '/cluster/members', {'rpc-address': site.second.rpc_address})['id']
+
+
+def lose_second_member(site):
+    start_second_server(site)
+    add_second_server(site)
+    wait_for('it answers', lambda: [member.get('name') for member in site.call('GET', '/cluster/figures')['members']].count('serverB'))
+    site.second.kill()
+    wait_for('it has failed', lambda: site.member.statuses()[site.second_id] == 'failed' and count_members(site)['members reported as down'], 60)
+
+
+def remove_second_member(site):
+    site.call('DELETE', f'/cluster/members/{site.second_id}')
+    wait_for('its problem has ended', lambda: not count_members(site)['members reported as down'])
+
+
+def count_members(site):
+    problems = [text for member in site.call('GET', '/cluster/figures')['members'] for text in member.get('problems', []) + member.get('warnings', [])]
+    return {'members': len(site.member.statuses()), 'members reported as down': sum('does not answer' in text for text in problems)}
 
 
 ALERT, INCIDENT, HANDLER = '/alerts/ops/mem:db-1', '/?filter=team%3Ddb&fold=INCIDENT', '/notifications?topic=lab&handler=hook'
@@ -216,10 +296,45 @@ ACTIONS = {
         '/account', ('Create token',), ('The token ci is shown only now',), {'tokens': 1}, prepare=(('name', 'ci'), ('permission', 'read_api')), repeated=UNKNOWN),
     'extend_a_token': Action('/account', ('Extend ci…', ('.prompt input', '200d'), CONFIRM), ('ci is valid for 200d',), {}, given=TOKEN),
     'revoke_a_token': Action('/account', ('Revoke ci…', CONFIRM), ('ci is revoked',), {'tokens': None}, given=TOKEN),
+    'change_a_password': Action(
+        '/account', ('Change password',), ('Your password is changed',), {'password of ann': 'her-new-secret'}, more_facts=read_password,
+        prepare=(('current', PASSWORD), ('password', 'her-new-secret'), ('again', 'her-new-secret')), repeated=UNKNOWN,
+        rival=call('PATCH', '/users/ann', {'password': 'set-by-ben'}), rival_says=('Your login has ended',)),
+
+    'add_an_own_contact': Action(
+        '/oncall', ('Save',), ('Your contact is saved', 'home@example.org'), {'contacts of ann': 3, 'mail of ann': ['ann@example.org', 'home@example.org']},
+        given=make_responder, more_facts=read_own_mail, prepare=('New contact…', ('medium', 'mail'), ('recipient', 'home@example.org'), ('after', '1h')),
+        repeated=UNKNOWN, rival=replace_contacts_of_ann, rival_says=CONFLICT),
+    'change_an_own_contact': Action(
+        '/oncall', ('Save',), ('Your contact is saved', 'home@example.org'), {'mail of ann': ['home@example.org']},
+        given=make_responder, more_facts=read_own_mail, prepare=('[aria-label^="Change ann/smtp"]', ('recipient', 'home@example.org')),
+        repeated=UNKNOWN, rival=replace_contacts_of_ann, rival_says=CONFLICT),
+    'remove_an_own_contact': Action(
+        '/oncall', ('Delete…', CONFIRM), ('Your contact is deleted',), {'contacts of ann': 1, 'mail of ann': []},
+        given=make_responder, more_facts=read_own_mail, prepare=('[aria-label^="Change ann/smtp"]',),
+        repeated=UNKNOWN, rival=replace_contacts_of_ann, rival_says=CONFLICT),
+    'swap_two_shifts': Action(
+        '/oncall', ('Swap the shifts',), ('ann and eva have swapped',), {'on call in db': 'eva', 'next in db': ['ann'], 'overrides': 2},
+        given=alternate_ann_and_eva, more_facts=read_next_shift, prepare=('.weeks li.active button', 'Two people swap'), undo=True,
+        rival=remove_eva, rival_says=('there is no person "eva"',)),
+
+    'end_alerts_without_data': Action(
+        '/?filter=team%3Ddb', ('End these alerts…', CONFIRM), ('You ended 2 alerts',), {'disk:db-0': None, 'disk:db-1': None}, given=stop_disk_data,
+        more_facts=read_alerts_without_data, repeated=('have ended or changed meanwhile',), is_refused_at_once=True,
+        rival=call('POST', '/alerts/end', {'alerts': [{'topic': 'ops', 'id': 'disk:db-0'}]}), rival_says=('You ended 1 alert.',),
+        rival_changes={'disk:db-1': None}),
+
+    'add_a_member': Action(
+        '/cluster', ('Add a member…', ('.prompt input', 'SECOND'), CONFIRM), ('is a member.', 'All 2 members are online'), {'members': 2},
+        given=start_second_server, more_facts=count_members, rival=add_second_server, rival_says=('All 2 members are online',)),
+    'remove_a_member': Action(
+        '/cluster', ('Remove serverB…', ('.prompt input', 'serverB'), CONFIRM), ('This member runs standalone',), {'members': 1, 'members reported as down': 0},
+        given=lose_second_member, more_facts=count_members, rival=remove_second_member, rival_says=('This member runs standalone',)),
 }
 
 # These share most of their code with other actions, so only the soak spends time on them.
-RARE = re.compile('token|login|heartbeat|absence|dead_letter|schedule|person|test_page|delete_a|enable|add_a_handler|a_cover|cover_a|add_a_rule')
+RARE = re.compile('token|login|heartbeat|absence|dead_letter|schedule|person|test_page|delete_a|enable|add_a_handler|a_cover|cover_a|add_a_rule|'
+                  'password|own_contact|swap|without_data|member')
 
 
 def describe_alert(alert):
@@ -243,7 +358,7 @@ class Actions(console_site.Site):
             'dead letters': len(get('/alerts/dead-letters')['dead-letters']),
             'sent to hook': get('/alerts/deliveries?result=sent&handler=hook')['total']})
         return {
-            **+counts,
+            **+counts, **self.action.more_facts(self),
             **{f'alert {alert["tags"]["host"]}': describe_alert(alert) for alert in alerts if alert.get('task') == 'mem'},
             **{f'end of {silence["comment"]}': silence['expires'][11:16] for silence in silences if silence.get('comment')},
             **{f'rule {task["id"]}': task['status'] for task in get('/tasks?fields=status')['tasks']},
@@ -266,6 +381,7 @@ class Actions(console_site.Site):
     def begin(self, action):
         """Brings a new site and the screen to the moment before the action, and returns the facts."""
         self.start()
+        self.action = action
         if action.given:
             action.given(self)
         self.open(action.path)
@@ -276,7 +392,7 @@ class Actions(console_site.Site):
 
     def attempt(self, action, fault, *texts):
         self.browser.eval(f'window.fault = "{fault}"')
-        self.perform(*action.submit)
+        self.perform(*((step[0], self.second.rpc_address) if step[1:] == ('SECOND',) else step for step in action.submit))
         self.sees(*texts)
 
     def check_success(self, action):
