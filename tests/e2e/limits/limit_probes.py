@@ -1,14 +1,21 @@
 """The table of test_limits.py: for each row of docs/reference/limits.md, one probe for each of its numbers, in their order.
 
 A probe is called with the running test and the number from the page."""
+import base64
 import functools
 import gzip
 import json
 import re
+import signal
 import socket
 import subprocess
+import sys
+import time
+import zipfile
 
 from cluster import ROOT, wait_equal, wait_for
+from endpoint import Endpoint
+from problem_scene import edit_config, restart
 
 API = '/kapacitor/v1'
 
@@ -35,8 +42,43 @@ def expect_refusal(test, response, reason):
     test.assertRegex(text[:5000], rf'\b{reason}\b')
 
 
+def logged(send, reason=None, margin=0):
+    """For input that no request carries. send(test, n, name) supplies it, and it raises the alert `name` if it is accepted. That must
+    happen at the limit. Just past it, the log must get an error that has the limit, or else `reason`."""
+    def probe(test, limit):
+        def has_error():
+            return re.search(rf'lvl=(error|warn).*\b{reason or limit}\b', test.server.log.read_text())
+        name = test.make_name()
+        send(test, limit - margin, name)
+        wait_for('the input at the limit pages', lambda: has_paged(test, name) or has_error(), 120)
+        test.assertIsNone(has_error())
+        send(test, limit + 1, test.make_name())
+        wait_for('the error', has_error, 120)
+    return heavy(probe)
+
+
+def has_paged(test, name):
+    return any(name in delivery.event['id'] for delivery in test.pages.all())
+
+
+def make_alert(name, condition='TRUE'):
+    return f"|alert().id('{name}').crit(lambda: {condition}).details('').topic('team')"
+
+
+def reconfigure(test, sections):
+    test.server.write_config(sections)
+    restart(test.server)
+
+
+def open_peer(test, respond):
+    peer = Endpoint(respond)
+    test.scene.callback(peer.close)
+    return peer
+
+
 def constant(file, name):
-    """For a limit that needs another program, a cluster or hours to reach, this only compares the page with the source."""
+    """Only compares the page with the source: for a limit that needs another program, a cluster or hours to reach, or that the server
+    does not keep exactly."""
     def probe(test, limit):
         value = re.search(rf'\b{name}(?: =)? ([^,;}}\n/]+)', (ROOT / file).read_text())[1]
         product, _, shift = value.partition('<<')
@@ -111,6 +153,74 @@ def send_endless_line(test, limit):
             test.assertEqual(connection.recv(1), b'')
 
 
+def scrape(make_body):
+    def send(test, n, name):
+        body = make_body(n, name).encode()
+        target = open_peer(test, lambda request: (200, body))
+        test.scene.define(name, f"stream|from().measurement('{name}')" + make_alert(name))
+        reconfigure(test, f'[[static-discovery]]\nenabled = true\nid = "all"\ntargets = ["127.0.0.1:{target.port}"]\n'
+                          '[[scraper]]\nenabled = true\nname = "nodes"\ndb = "machine"\nrp = "autogen"\nscrape-interval = "5s"\n'
+                          'discoverer-service = "static-discovery"\ndiscoverer-id = "all"\n')
+    return send
+
+
+def make_wide_metric(n, name):
+    """The name and the instance are labels too."""
+    return name + '{' + ','.join(f'l{i}="x"' for i in range(n - 2)) + '} 1\n'
+
+
+LARGE_UDF = f'''
+import sys
+sys.path.insert(0, {str(ROOT / 'docs/examples/udf')!r})
+import kapudf
+class Large(kapudf.Function):
+    def point(self, point):
+        size = int(point['fields']['size'])
+        message = dict(name='m', time=point['time'], strings=dict(s='x' * size))
+        excess = len(kapudf.encode(kapudf.RESPONSE, dict(point=message))) - size
+        self.answer('point', dict(message, strings=dict(s='x' * (size - excess))))
+kapudf.run(Large)
+'''
+
+
+def answer_from_udf(test, n, name):
+    program = test.server.folder / 'large.py'
+    program.write_text(LARGE_UDF)
+    reconfigure(test, f'[udf.functions.large]\nprog = "{sys.executable}"\nargs = ["-B", "{program}"]\ntimeout = "2m"\n')
+    test.scene.define(name, f"stream|from().measurement('{name}')@large()|eval(lambda: 1).as('v')" + make_alert(name))
+    test.server.write(f'{name} size={n}')
+
+
+def answer_query(node, make_body):
+    """Only the first query gets the body."""
+    def send(test, n, name):
+        bodies = [make_body(n).encode()]
+        store = open_peer(test, lambda request: (200, bodies.pop()) if bodies and 'query' in request.path else 204)
+        reconfigure(test, f'[[influxdb]]\nenabled = true\nname = "db"\nurls = ["{store.url}"]\ndisable-subscriptions = true\n')
+        test.scene.define(name, f"batch|{node}.cluster('db').period(1m).every(1s)|count('v')" + make_alert(name))
+    return send
+
+
+def pad_object(members, size):
+    return json.dumps(members)[:-1].ljust(size - 1) + '}'
+
+
+def make_chunk(n):
+    return pad_object({'results': [{'series': [{'name': 'm', 'columns': ['time', 'v'], 'values': [['2020-01-01T00:00:00Z', 1]]}]}]}, n)
+
+
+def make_flux_table(texts):
+    """The table has a time, a value, and a further column for each text."""
+    count = len(texts)
+    return (f'#datatype,string,long,dateTime:RFC3339,double{",string" * count}\r\n#group,false,false,false,false{",false" * count}\r\n'
+            f'#default,_result,,,{"," * count}\r\n,result,table,_time,v,{",".join(name_many(count))}\r\n'
+            f',,0,2020-01-01T00:00:00Z,1,{",".join(texts)}\r\n\r\n')
+
+
+def answer_flux(make_texts):
+    return answer_query("queryFlux('from(bucket: \"b\")').org('o')", lambda n: make_flux_table(make_texts(n)))
+
+
 # Alerts
 
 def cut_alert(make_members, margin=0):
@@ -145,6 +255,17 @@ def cut_opsgenie(make_members, part):
 
 
 @heavy
+def page_responders(test, limit):
+    pages = test.scene.open_sink()
+    teams = [f'team{i}' for i in range(limit + 1)]
+    for team in teams:
+        test.server.post(f'/alerts/topics/{team}/handlers', {'id': 'pages', 'kind': 'post', 'options': {'url': pages.url}})
+    test.assertEqual(test.request('POST', '/v2/alerts', {'message': 'Wide', 'responders': [{'name': team} for team in teams]})[0], 202)
+    wait_equal('the pages', lambda: len(pages.all()), limit)
+    test.assertEqual([team for team in teams if test.server.get(f'/alerts/topics/{team}/events')['events']], teams[:limit])
+
+
+@heavy
 def open_many_alerts(test, limit):
     for first in range(0, limit, 1000):
         alerts = [{'labels': {'alertname': f'a{i}', 'topic': 'storm'}, 'endsAt': '2100-01-01T00:00:00Z'} for i in range(first, first + 1000)]
@@ -172,6 +293,27 @@ def page_schedules(test, limit):
     test.assertRegex(problem['text'], f'at most {limit} schedules, so s{limit} was not notified of the open alert Past[^ ]* in topic')
     test.request('POST', '/api/v2/alerts', [alerts[1] | {'endsAt': '2020-01-01T00:00:00Z'}])
     wait_equal('the problem ends', lambda: test.scene.list_problems('NobodyReached'), [])
+
+
+@heavy
+def refuse_deliveries(test, limit):
+    def post_alerts(names):
+        alerts = [{'labels': {'alertname': name, 'topic': 'refused'}, 'endsAt': '2100-01-01T00:00:00Z'} for name in names]
+        test.assertEqual(test.request('POST', '/api/v2/alerts', alerts)[0], 200)
+
+    def list_letters():
+        return test.server.get('/alerts/dead-letters')['dead-letters']
+    receiver = test.scene.open_sink(400)
+    test.scene.add_handler('refused', 'refuses', receiver)
+    post_alerts(['Oldest'])
+    wait_for('the first letter', list_letters)
+    post_alerts(name_many(limit - 1))
+    wait_for('all letters', lambda: len(list_letters()) == limit, 300, every=2)
+    test.assertIn('Oldest', json.dumps(list_letters()))
+    post_alerts(['Newest'])
+    wait_for('the last letter', lambda: 'Newest' in json.dumps(list_letters()), 60)
+    test.assertEqual(len(list_letters()), limit)
+    test.assertNotRegex(json.dumps(list_letters()), 'Oldest', 'the oldest letter is kept')
 
 
 # Definitions
@@ -233,6 +375,19 @@ def make_large_lambda(n):
     return f"var a = lambda: {part}\nstream|from()|eval(lambda: {whole}).as('x')"
 
 
+def make_nested_lists(n):
+    var = {'type': 'string', 'value': 'x'}
+    for _ in range(n):
+        var = {'type': 'list', 'value': [var]}
+    return {'a': var}
+
+
+def replace_string(test, n, name):
+    condition = f"""strLength(strReplace("s", 'x', "r", -1)) == {n}"""
+    test.scene.define(name, f"stream|from().measurement('{name}')" + make_alert(name, condition))
+    test.server.write(f'{name} s="{"x" * (n // 4096)}{"y" * (n % 4096)}",r="{"z" * 4096}"')
+
+
 # Files
 
 def run_program(test, program, text, *arguments):
@@ -256,6 +411,152 @@ def read_handler(make_text):
 
 HANDLER = 'topic: muted\nid: other\nkind: log\noptions: {path: /dev/null}\n'
 
+
+def run_task_test(test, n):
+    folder = test.server.folder
+    (folder / 'count.tick').write_text("dbrp \"d\".\"r\"\nstream|from()" + make_alert('one') + ".message('seen')")
+    (folder / 'data.txt').write_text('m v=1 0\n' + make_comments(n - 8))
+    text = 'script: count.tick\ncases:\n- {name: large, file: data.txt, expect: {alerts: "1970-01-01T00:00:00Z CRITICAL one: seen"}}\n'
+    (folder / 'count.test.yaml').write_text(text)
+    return run_client(test, 'test', folder / 'count.test.yaml')
+
+
+def run_client(test, *arguments):
+    code, text = test.server.client('kapacitor', *arguments, check=False)
+    test.assertGreaterEqual(code, 0, 'a signal has ended the program')
+    return 400 if code else 200, text
+
+
+def load_handler(test, n, name):
+    """The handler in the file is the only one of its topic."""
+    folder = test.server.folder / 'load'
+    if not folder.exists():
+        (folder / 'handlers').mkdir(parents=True)
+        edit_config(test.server, '[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{folder}"')
+        restart(test.server)
+    text = f'topic: {name}\nid: pages\nkind: post\noptions: {{url: "{test.pages.url}"}}\n'
+    (folder / 'handlers/pages.yaml').write_text(text + make_comments(n - len(text)))
+    test.server.process.send_signal(signal.SIGHUP)
+    wait_for('the file is read', lambda: test.request('GET', f'{API}/alerts/topics/{name}/handlers/pages')[0] == 200
+             or 'pages.yaml' in test.server.log.read_text())
+    test.request('POST', '/api/v2/alerts', [{'labels': {'alertname': name, 'topic': name}}])
+
+
+def sideload(make_files):
+    """make_files(n) returns the text of each path. The first file sets `v`, which must reach the task."""
+    def send(test, n):
+        name, files = test.make_name(), make_files(n)
+        folder = test.server.folder / name
+        for path, text in files.items():
+            (folder / path).parent.mkdir(parents=True, exist_ok=True)
+            (folder / path).write_text(text)
+        script = (f"stream|from().measurement('{name}')|sideload().source('file://{folder}').order('{next(iter(files))}').field('v', 0)"
+                  + make_alert(name, '"v" == 1'))
+        response = test.request('POST', API + '/tasks', {'id': name, 'script': script, 'status': 'enabled',
+                                                         'dbrps': [{'db': 'machine', 'rp': 'autogen'}]})
+        if response[0] < 300:
+            test.server.write(f'{name} other=1')
+            test.await_page(name)
+        return response
+    return send
+
+
+def read_yaml(make_value):
+    """Sideload takes any YAML, whereas the other readers refuse unknown keys."""
+    return sideload(lambda n: {'a.yml': f'v: 1\nunused: {make_value(n)}\n'})
+
+
+def make_aliases(n):
+    """The list counts as a value, like each of its 999 elements."""
+    return '[&many [' + '1,' * 999 + '], &one 1, ' + '*many,' * (n // 1000) + '*one,' * (n % 1000) + ']'
+
+
+def convert(make_text):
+    def send(test, n):
+        file = test.server.folder / 'alertmanager.yml'
+        file.write_text(make_text(n))
+        return run_client(test, 'convert', file, test.server.folder / test.make_name())
+    return send
+
+
+def make_routes(n):
+    return ('receivers: [{name: all, webhook_configs: [{url: "http://localhost"}]}]\nroute:\n  receiver: all\n  routes:\n'
+            + ''.join(f'  - match: {{team: t{i}}}\n' for i in range(n)))
+
+
+def make_secret(n):
+    """The limit also counts a byte for each of the Secret's three lines."""
+    text = make_routes(1)
+    packed = base64.b64encode(gzip.compress((text + make_comments(n - len(text))).encode())).decode()
+    return f'kind: Secret\ndata:\n  alertmanager.yaml.gz: {packed}\n'
+
+
+def replay(source, write_recording):
+    def send(test, n):
+        name = test.make_name()
+        write_recording(test.server.folder / 'data/replay' / name, n)
+        restart(test.server)
+        test.server.post('/tasks', {'id': name, 'script': source + '|log()', 'dbrps': [{'db': 'd', 'rp': 'r'}]})
+        return run_client(test, 'replay', '-task', name, '-recording', name)
+    return send
+
+
+def write_long_line(path, n):
+    path.with_suffix('.srpl').write_bytes(gzip.compress(b'd\nr\n' + b'm s="'.ljust(n - 3, b'x') + b'" 1\n', 1))
+
+
+def write_large_batch(path, n):
+    with zipfile.ZipFile(path.with_suffix('.brpl'), 'w', zipfile.ZIP_DEFLATED, compresslevel=1) as file:
+        file.writestr('0', pad_object({'name': 'm', 'points': [{'fields': {'v': 1}, 'time': '2020-01-01T00:00:00Z'}]}, n))
+
+
+def make_event(uid, title='ann', start=None, duration='P30D', more=''):
+    start = start or time.strftime('%Y%m%dT%H%M00Z', time.gmtime(time.time() - 600))
+    return f'BEGIN:VEVENT\nUID:{uid}\nSUMMARY:{title}\nDTSTART:{start}\nDURATION:{duration}\n{more}END:VEVENT\n'
+
+
+def make_calendar(events):
+    return f'BEGIN:VCALENDAR\n{events}END:VCALENDAR\n'
+
+
+def make_long_calendar(n):
+    room = n - len(make_calendar(make_event(0)))
+    return make_calendar(make_event(0) + ('X-A:'.ljust(1023, 'x') + '\n') * (room // 1024 - 1) + 'X-A:'.ljust(1023 + room % 1024, 'x') + '\n')
+
+
+def repeat_each_minute(uid, count, start=None):
+    """A daily rule examines each day only once, whereas FREQ=MINUTELY examines it again with each time."""
+    hours, minutes = (','.join(map(str, range(n))) for n in (24, 60))
+    return make_event(uid, start=start, duration='PT1M', more=f'RRULE:FREQ=DAILY;BYHOUR={hours};BYMINUTE={minutes};COUNT={count}\n')
+
+
+def make_past_series(count, n):
+    """The server must count through these n times to learn that the series have ended."""
+    return make_calendar(make_event('now') + ''.join(repeat_each_minute(i, n // count, '20000101T000000Z') for i in range(count)))
+
+
+def read_calendar(make_text, reason=None, margin=0, on_call_beyond=0):
+    """At the limit somebody must be on call. Just past it, the schedule must have a problem with the limit, or else with `reason`."""
+    def probe(test, limit):
+        def read(n):
+            def find_schedule():
+                schedule, = (s for s in test.server.get('/oncall')['schedules'] if s['id'] == name)
+                return (schedule['on-call'] or re.search(pattern, str(schedule.get('problems')))) and schedule
+            name = test.make_name()
+            (test.server.folder / name).write_text(make_text(n))
+            test.server.post('/oncall/schedules', {'id': name, 'calendar': str(test.server.folder / name)})
+            schedule = wait_for('the calendar is read', find_schedule, 60)
+            return len(schedule['on-call']), str(schedule['problems'])
+        pattern = rf'(more than|at most) {reason or limit}\b'
+        for person in 'ann', *name_many(17):
+            define_person(test, 1, person)
+        test.assertNotRegex(read(limit - margin)[1], pattern)
+        on_call, problems = read(limit + 1)
+        test.assertRegex(problems, pattern)
+        test.assertEqual(on_call, on_call_beyond)
+    return heavy(probe)
+
+
 PROBES = {
     'an HTTP request': [
         refused(lambda test, n: test.request('GET', '/ping?a='.ljust(n, 'x'))),
@@ -269,10 +570,14 @@ PROBES = {
                               fill(lambda test, i: write(test, 'm v=1', f'd{i}'), 'databases', margin=3)],
     'Graphite, OpenTSDB': [send_endless_line, send_line('graphite', lambda n: '.'.join('a' * n) + ' 1 1500000000'),
                            send_line('opentsdb', lambda n: 'put m 1500000000 1 ' + ' '.join(f't{i}=x' for i in range(n)))],
-    'a scrape': [constant('src/inputs/scraping/scraper.c', 'BODY_BYTES'), constant('src/inputs/scraping/prometheus.c', 'LABELS_MAX')],
-    'a message': [constant('src/inputs/kafka/consumer.c', 'MESSAGE_BYTES_MAX'), constant('src/stream/udf/wire.h', 'KAP_UDF_FRAME_BYTES')],
-    "InfluxDB's responses": [constant('src/net/influxdb/query.h', 'KAP_RESULT_CHUNK_BYTES'),
-                             constant('src/net/influxdb/flux.h', 'KAP_FLUX_RECORD_BYTES'), constant('src/net/influxdb/flux.h', 'KAP_FLUX_COLUMNS')],
+    'a scrape': [
+        logged(scrape(lambda n, name: f'{name} 1\n' + make_comments(n - len(name) - 3)), 'cannot scrape a target'),
+        logged(scrape(make_wide_metric))],
+    'a message': [constant('src/inputs/kafka/consumer.c', 'MESSAGE_BYTES_MAX'), logged(answer_from_udf)],
+    "InfluxDB's responses": [
+        logged(answer_query("query('SELECT v FROM machine.autogen.m')", make_chunk)),
+        logged(answer_flux(lambda n: ['x' * n]), 'record is too long', margin=64),
+        logged(answer_flux(lambda n: ['x'] * (n - 2)), '(record is too long|10000 columns)')],
     'a filter': [refused(lambda test, n: test.request('GET', API + '/alerts/events?filter=' + '+'.join(f'a{i}%3Dx' for i in range(n))))],
 
     'a posted alert': [cut_alert(lambda n: {'labels': name_many(n - 1)}), cut_alert(lambda n: {'labels': {'a': 'x' * n}}, margin=30),
@@ -284,14 +589,14 @@ PROBES = {
     'its alert': [cut_opsgenie(lambda n: {'message': 'Q' * n}, 'Q'), cut_opsgenie(lambda n: {'description': 'Q' * n}, 'Q'),
                   cut_opsgenie(lambda n: {'details': {f'Q{i}': 'x' for i in range(n)}}, 'Q'),
                   cut_opsgenie(lambda n: {'tags': [f'Q{i}:x' for i in range(n)]}, r'Q\d+\b(?!:)'),
-                  constant('src/api/opsgenie/opsgenie_alert.h', 'KAP_OPSGENIE_RESPONDERS_MAX')],
+                  page_responders],
     'open alerts': [open_many_alerts],
     "one alert's sources and destinations": [constant('src/alerts/state/table/active_alert.h', 'KAP_SOURCES_MAX'),
                                              constant('src/alerts/state/table/active_alert.h', 'KAP_NFLOG_MAX')],
     "one alert's schedules": [page_schedules],
     'waiting on a member': [constant('src/protocol/replicated_log/commands.c', 'COMMANDS_MAX'),
                             constant('src/protocol/replicated_log/replog.c', 'config->max_pending :')],
-    'dead letters of a member': [constant('src/cluster/alerts/dead_letters.h', 'KAP_DEAD_LETTERS_MAX')],
+    'dead letters of a member': [refuse_deliveries],
 
     'a cluster': [
         constant('src/base/daemon/members.h', 'KAP_MEMBERS_MAX'), constant('src/protocol/catalog/catalog.h', 'KAP_CATALOG_ENTRIES'),
@@ -312,9 +617,9 @@ PROBES = {
     'a script': [refused(define_task(lambda n: 'stream|from()'.ljust(n))),
                  refused(define_task(lambda n: 'stream|from()' + '|log()' * (n - 2))),
                  refused(define_lambda(lambda n: '(' * n + 'TRUE' + ')' * n), margin=3),
-                 constant('src/lang/tick/vars_json.c', 'MAX_LIST_DEPTH')],
+                 heavy(refused(define_task(lambda n: "var a = ['x']\nstream|from()", make_nested_lists), 'invalid JSON'))],
     'a lambda': [refused(define_lambda(lambda n: '"v"' + ' OR "v"' * n), margin=10), refused(define_task(make_large_lambda), margin=3000),
-                 refused(define_lambda(lambda n: f'"v" =~ /{"x" * n}/')), constant('src/lang/lambda/functions_str.c', 'MAX_RESULT_BYTES')],
+                 refused(define_lambda(lambda n: f'"v" =~ /{"x" * n}/')), logged(replace_string)],
     'a template': [
         refused(define_task(lambda n: "var a = ''\nstream|from()|alert().message(a)", make_long_var, 'enabled')),
         refused(define_task(make_nested_template, status='enabled'), margin=1),
@@ -326,16 +631,28 @@ PROBES = {
     '`kapacitor.conf`': [refused(read_config(make_comments)), refused(read_config(lambda n: 'a = ' + '[' * n + ']' * n)),
                          refused(read_config(lambda n: ''.join(f'[[httppost]]\nendpoint = "e{i}"\nurl = "http://localhost"\n' for i in range(n))))],
     'other files': [refused(read_handler(lambda n: HANDLER + make_comments(n - len(HANDLER)))),
-                    constant('src/tasks/offline/test/task_test.h', 'KAP_TASK_TEST_FILE_BYTES'),
-                    constant('src/tasks/load_directory/load.h', 'KAP_LOAD_FILE_BYTES')],
-    'YAML or JSON in them': [constant('src/base/encoding/json.h', 'KAP_JSON_READ_DEPTH'), constant('src/base/encoding/yaml.h', 'KAP_YAML_VALUES'),
-                             constant('src/base/encoding/yaml.h', 'KAP_YAML_ALIASED')],
-    '`sideload`': [constant('src/stream/nodes/sideload/sideload_source.c', name) for name in ('FILE_BYTES_MAX', 'FILES_MAX', 'DEPTH_MAX')],
-    '`kapacitor convert`': [constant('cmd/kapacitor/convert/convert_routes.c', 'ROUTES_MAX'),
-                            constant('cmd/kapacitor/convert/convert_tree.c', 'MAX_UNPACKED_BYTES')],
-    'a recording': [constant('src/tasks/offline/replay/recording.h', f'KAP_RECORDING_{name}_BYTES') for name in ('LINE', 'BATCH')],
-    'a calendar': [constant('src/oncall/calendars/calendar.h', 'KAP_CALENDAR_BYTES'), constant('src/oncall/calendars/ical.c', 'MAX_LINES'),
-                   constant('src/oncall/calendars/calendar.c', 'MAX_STEPS')],
-    'its entries': [constant('src/oncall/calendars/calendar.h', 'KAP_CALENDAR_ENTRIES'), constant('src/oncall/calendars/series.c', 'SERIES_STEPS'),
-                    constant('src/oncall/schedule.h', 'KAP_ON_CALL_PEOPLE')],
+                    heavy(refused(run_task_test)),
+                    logged(load_handler)],
+    'YAML or JSON in them': [
+        heavy(refused(read_yaml(lambda n: '[' * (n - 1) + '1' + ']' * (n - 1)))),
+        heavy(refused(read_yaml(lambda n: '[' + '1,' * (n - 3) + ']'))),
+        heavy(refused(read_yaml(make_aliases)))],
+    '`sideload`': [
+        constant('src/stream/nodes/sideload/sideload_source.c', 'FILE_BYTES_MAX'),
+        heavy(refused(sideload(lambda n: {f'{i}.yml': 'v: 1' for i in range(n)}))),
+        heavy(refused(sideload(lambda n: {'a/' * n + 'a.yml': 'v: 1'})))],
+    '`kapacitor convert`': [
+        heavy(refused(convert(make_routes))),
+        heavy(refused(convert(make_secret), '16 MiB', margin=3))],
+    'a recording': [
+        heavy(refused(replay('stream|from()', write_long_line), margin=1024, excess=128 << 10)),
+        heavy(refused(replay("batch|query('SELECT v FROM d.r.m').period(1m).every(1m)", write_large_batch)))],
+    'a calendar': [
+        read_calendar(make_long_calendar, '16 MiB'),
+        read_calendar(lambda n: make_calendar(make_event(0) + 'X-A:x\n' * (n - 8))),
+        read_calendar(lambda n: make_past_series(20, n), margin=200_000)],
+    'its entries': [
+        read_calendar(lambda n: make_calendar(repeat_each_minute(0, n))),
+        read_calendar(lambda n: make_past_series(1, n), margin=20_000, on_call_beyond=1),
+        read_calendar(lambda n: make_calendar(''.join(make_event(name, name) for name in name_many(n))), on_call_beyond=16)],
 }
