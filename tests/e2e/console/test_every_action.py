@@ -29,6 +29,7 @@ class Action:
     prepare: tuple = ()  # The steps that fill in its form.
     given: Callable | None = None  # What must be on the server first.
     repeated: tuple = ()  # The texts after a repetition, if they differ.
+    repeated_changes: dict | None = None  # The facts after a repetition, for the actions that the manual says are done again.
     is_refused_at_once: bool = False  # A repetition fails before it asks for a confirmation.
     undo: bool = False
     rival: Callable | None = None  # What ben does between ann's last look at the screen and her click.
@@ -88,6 +89,14 @@ def read_password(site):
                                     if site.member.request('POST', '/kapacitor/v1/login', {'name': 'ann', 'password': password})[0] == 200)}
 
 
+def keep_token(site):
+    site.secret = TOKEN(site)['token']
+
+
+def read_first_secret(site):
+    return {'first secret works': site.member.request('GET', '/kapacitor/v1/tasks', headers={'Authorization': f'Bearer {site.secret}'})[0] == 200}
+
+
 def make_responder(site):
     """Only a user who may not change definitions gets the dialog for her own contacts. No mail is due within an hour."""
     site.call('POST', '/config/smtp/', {'set': {'enabled': True, 'host': '127.0.0.1', 'port': urlsplit(site.sink.url).port, 'from': 'k@example.org'}})
@@ -133,6 +142,16 @@ def stop_disk_data(site):
 
 def read_alerts_without_data(site):
     return {alert['id']: 'no data' for alert in site.call('GET', '/alerts/events?state=free,taken,silenced&filter=no-data%3Dtrue')['events']}
+
+
+def define_tested_receivers(site):
+    """The handler and eva's contact get no alerts, so all that arrives at the sink is a test message."""
+    site.call('POST', '/alerts/topics/ops/handlers', {'id': 'probe', 'kind': 'post', 'match': 'team=lab', 'options': {'url': site.sink.url}})
+    site.call('POST', '/oncall/people', {'id': 'eva', 'contacts': [{'kind': 'post', 'options': {'url': site.sink.url}}]})
+
+
+def count_test_messages(site):
+    return {'test messages': len(site.sink.all())}
 
 
 def start_second_server(site):
@@ -296,6 +315,9 @@ ACTIONS = {
         '/account', ('Create token',), ('The token ci is shown only now',), {'tokens': 1}, prepare=(('name', 'ci'), ('permission', 'read_api')), repeated=UNKNOWN),
     'extend_a_token': Action('/account', ('Extend ci…', ('.prompt input', '200d'), CONFIRM), ('ci is valid for 200d',), {}, given=TOKEN),
     'revoke_a_token': Action('/account', ('Revoke ci…', CONFIRM), ('ci is revoked',), {'tokens': None}, given=TOKEN),
+    'rotate_a_token': Action(
+        '/account', ('Rotate ci…', CONFIRM), ('The token ci is shown only now', 'The old secret of ci'), {'tokens': 2}, given=keep_token,
+        more_facts=read_first_secret, repeated_changes={'tokens': 3}, rival=call('DELETE', '/tokens/ci?user=ann'), rival_says=('ann has no token "ci"',)),
     'change_a_password': Action(
         '/account', ('Change password',), ('Your password is changed',), {'password of ann': 'her-new-secret'}, more_facts=read_password,
         prepare=(('current', PASSWORD), ('password', 'her-new-secret'), ('again', 'her-new-secret')), repeated=UNKNOWN,
@@ -323,6 +345,12 @@ ACTIONS = {
         more_facts=read_alerts_without_data, repeated=('have ended or changed meanwhile',), is_refused_at_once=True,
         rival=call('POST', '/alerts/end', {'alerts': [{'topic': 'ops', 'id': 'disk:db-0'}]}), rival_says=('You ended 1 alert.',),
         rival_changes={'disk:db-1': None}),
+    'send_a_test_message_to_a_handler': Action(
+        '/rules/mem/edit', ('Send to probe',), ('probe accepted the test message',), {'test messages': 1}, given=define_tested_receivers,
+        more_facts=count_test_messages, prepare=('Send a test message…',), repeated_changes={'test messages': 2}),
+    'send_a_test_message_to_contacts': Action(
+        '/oncall', ('Test eva’s contacts',), ('accepted the test message',), {'test messages': 1}, given=define_tested_receivers,
+        more_facts=count_test_messages, repeated_changes={'test messages': 2}),
 
     'add_a_member': Action(
         '/cluster', ('Add a member…', ('.prompt input', 'SECOND'), CONFIRM), ('is a member.', 'All 2 members are online'), {'members': 2},
@@ -334,7 +362,7 @@ ACTIONS = {
 
 # These share most of their code with other actions, so only the soak spends time on them.
 RARE = re.compile('token|login|heartbeat|absence|dead_letter|schedule|person|test_page|delete_a|enable|add_a_handler|a_cover|cover_a|add_a_rule|'
-                  'password|own_contact|swap|without_data|member')
+                  'password|own_contact|swap|without_data|test_message|member')
 
 
 def describe_alert(alert):
@@ -415,7 +443,7 @@ class Actions(console_site.Site):
         repetition = dataclasses.replace(action, submit=action.submit[:1]) if action.is_refused_at_once else action
         self.attempt(repetition, '', *action.repeated or action.says)
         self.browser.until('!pending.size && !document.body.innerText.includes("does not answer")', 10)
-        self.expect_facts('after the repetition', before, action.changes)
+        self.expect_facts('after the repetition', before, action.repeated_changes or action.changes)
 
     def check_second_user(self, action):
         self.begin(action)
