@@ -9,7 +9,8 @@ if cmocka_here.found()
         simulators += {name: name + '.c'}
     endforeach
     simulators += {'receivers': files('receivers/disk.c', 'receivers/http.c', 'receivers/main.c', 'receivers/oracle.c',
-        'receivers/people.c', 'receivers/process.c', 'receivers/receivers.c', 'receivers/site.c', 'receivers/sources.c')}
+        'receivers/people.c', 'receivers/process.c', 'receivers/receivers.c', 'receivers/site.c', 'receivers/sources.c',
+        'receivers/wakeups.c')}
     foreach name, sim_sources : simulators
         # The symbols are exported, because `receivers` replaces functions of the libraries (receivers/process.h).
         sim = executable('sim_' + name, sim_sources, dependencies: [kap_for_tests, cmocka_here], link_with: sim_net,

@@ -51,6 +51,8 @@ sources += files(
     'table/due_notifications.c',
     'table/due_reconcile.c',
     'table/due_recoveries.c',
+    'table/mutes.c',
+    'table/results.c',
     'table/incident_keys.c',
     'table/merge.c',
     'table/nflog_entry.c',

@@ -191,6 +191,12 @@ static bool is_alert_held_back(void *ctx, struct kap_str topic, struct kap_str i
     return kap_topics_is_level_held_back(a->topics, (struct kap_row_name){ topic, id });
 }
 
+static bool may_have_arrived(void *ctx, struct kap_str topic, struct kap_str id)
+{
+    const struct kap_alerts *a = ctx;
+    return kap_topics_may_be_open_at_handler(a->topics, (struct kap_row_name){ topic, id }, KAP_STR(""));
+}
+
 static bool get_row(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret)
 {
     const struct kap_alerts *a = ctx;
@@ -593,6 +599,7 @@ void alerts_replog_new(struct kap_alerts *a)
                                       .is_superseded = is_superseded,
                                       .is_recomputed = is_raised_by_winner,
                                       .is_refuted = is_refuted,
+                                      .may_have_arrived = may_have_arrived,
                                       .is_local = is_local_handler,
                                       .accept_repetition = on_accepted_again,
                                       .keep_policy = get_keep_rule,

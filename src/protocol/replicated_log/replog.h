@@ -245,6 +245,8 @@ struct kap_replog_io {
     /* On the leader, after it has merged the states of a joining member: returns whether these show that an undelivered
      * event of its own side is false. `ev` has `decoded` or `encoded`. May be NULL. */
     bool (*is_refuted)(void *ctx, const struct kap_replog_event *ev);
+    /* Returns whether the state knows of a receiver that may have the open alert. It is needed with `is_refuted`. */
+    bool (*may_have_arrived)(void *ctx, struct kap_str topic, struct kap_str id);
     /* Returns whether the handler succeeds even on a machine without a network. Its deliveries in a partition do not
      * keep the losing side from withdrawing an alert. If the callback is NULL, none does. */
     bool (*is_local)(void *ctx, struct kap_str topic, struct kap_str handler);

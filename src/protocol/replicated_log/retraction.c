@@ -162,7 +162,8 @@ bool retraction_covers_proposal(const struct kap_replog *replog, const struct ka
  * Of two members without points, the one that was unplugged may win. It has then concluded from silence what the other
  * one knows to be false, such as that a heartbeat is overdue. */
 
-/* Deletes the state of an alert that only refuted events have opened, so that no recovery follows. */
+/* Deletes the state of an alert that only refuted events have opened and nobody has received, so that no recovery
+ * follows. */
 static void delete_refuted_state(struct kap_replog *replog, struct alert_queue *aq)
 {
     const struct kap_replog_event ev = replog->io.latest_event(replog->io.ctx, alert_queue_topic(aq),
@@ -171,7 +172,7 @@ static void delete_refuted_state(struct kap_replog *replog, struct alert_queue *
         return;
     const bool is_refuted = replog->io.is_refuted(replog->io.ctx, &ev);
     replog->io.release(replog->io.ctx, ev.decoded);
-    if (!is_refuted)
+    if (!is_refuted || replog->io.may_have_arrived(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq)))
         return;
     replog->io.state_set(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), KAP_STR(""));
     lead_log_state(replog, aq, alert_queue_latest(aq));

@@ -3,8 +3,10 @@
  *
  * KAP_SEED and KAP_SEEDS select the random runs. KAP_TRACE= prints all that happens. */
 #include "oracle.h"
+#include "wakeups.h"
 
 #include "../../unit/seeded.h"
+#include "alerts/state/topics/topics_internal.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 
@@ -111,6 +113,20 @@ TEST(a_group_is_firing_while_its_acknowledged_alert_is_open)
     run_seconds(s, 5);
     people_respond(&s->members[0], DISK_A, false);
     sources_set_level(s, DISK_B, KAP_LEVEL_OK, NULL);
+    judge_site(s);
+}
+
+TEST(without_any_wakeup_a_page_is_late_and_reported)
+{
+    struct site *s = site_new(1, &(struct site_options){ 1, 1 << PHONE, .removed_wakeups = ~0ULL });
+    const struct kap_alert_table *table = &process_get_alerts(s->members[0].process)->topics->table;
+    const struct kap_str id = s->sources[DISK_A].row.id;
+    sources_set_level(s, DISK_A, KAP_LEVEL_CRITICAL, NULL);
+    run_seconds(s, 2);
+    assert_int_equal(receivers_get_shown(&s->receivers, PHONE, KAP_STR("0"), id).level, KAP_LEVEL_OK);
+    run_seconds(s, 30);
+    assert_int_not_equal(receivers_get_shown(&s->receivers, PHONE, KAP_STR("0"), id).level, KAP_LEVEL_OK);
+    assert_true(table->nmissed_wakeups > 0);
     judge_site(s);
 }
 
@@ -241,6 +257,17 @@ static void play_run_with_teams(struct kap_random *r)
 static void play_run_with_clock_steps(struct kap_random *r)
 {
     play_run(r, (struct site_options){ .has_clock_steps = true });
+}
+
+/* Few runs use more than 16 of the wake-ups. */
+static void play_run_without_a_wakeup(struct kap_random *r)
+{
+    play_run(r, (struct site_options){ .removed_wakeups = 1ULL << choose_below(r, 16) });
+}
+
+TEST(random_runs_without_a_wakeup)
+{
+    for_seeds(30, play_run_without_a_wakeup);
 }
 
 TEST(random_runs)

@@ -72,7 +72,8 @@ static void note_difference(struct oracle *o, const char *where, struct kap_row_
     const intptr_t known_ns = (intptr_t)kap_map_get(o->previous, kap_str(text)),
                    since_ns = known_ns ? known_ns : now_ns;
     (void)kap_map_put(o->present, kap_str(text), (void *)since_ns);
-    if (!o->verdict && now_ns > KAP_MAX(since_ns, due_ns) + PATIENCE_NS)
+    /* Without a wake-up, each of several steps may wait for the sweep. */
+    if (!o->verdict && now_ns > KAP_MAX(since_ns, due_ns) + PATIENCE_NS * (o->site->options.removed_wakeups ? 4 : 1))
         o->verdict = text;
     else
         kap_free(text);
@@ -186,7 +187,8 @@ static void check_site(struct oracle *o)
     kap_map_free(o->previous);
     o->previous = o->present;
     o->present = kap_map_new();
-    check_timers(o);
+    if (!o->site->options.removed_wakeups)
+        check_timers(o);
     for (enum alert a = 0; a < ALERTS; a++)
         check_members(o, a);
     for (enum alert a = 0; a < ALERTS; a++) {

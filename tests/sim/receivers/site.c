@@ -1,5 +1,6 @@
 /* Runs the members of the simulated site, with their definitions and their faults. site.h describes the functions. */
 #include "site.h"
+#include "wakeups.h"
 
 #include "alerts/handlers/handlers.h"
 #include "alerts/state/lifecycle/heartbeats.h"
@@ -269,17 +270,17 @@ static void on_wake(void *member)
 static void trace_rows(struct member *m)
 {
     static const char *const results[] = { "none", "queued", "retrying", "sent", "refused" };
+    static const char *const incidents[] = { "", ", acknowledged", ", stale" };
     const struct kap_alerts *alerts = process_get_alerts(m->process);
     for (enum alert a = 0; a < ALERTS && alerts->is_deciding; a++) {
         const struct kap_row_name row = m->site->sources[a].row;
         const struct kap_active_alert *o = kap_row_find(alerts->topics, row.topic, row.id);
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         for (const struct kap_nflog_entry *r = o ? o->nflog : NULL; r && r < o->nflog + o->nflog_count; r++)
-            kap_buf_addf(&text, "\n      row m%d %s %s %s, %s: %s %s, known %#x%s%s%s%s%s", m->node, row.topic.p,
-                         row.id.p, kap_level_name(o->level), kap_sym_str(r->handler).p, kap_level_name(r->level),
-                         results[r->result], kap_nflog_get_known_levels(r), r->is_open ? ", open" : "",
-                         r->is_out_of_date ? ", out of date" : "", r->is_uncertain ? ", uncertain" : "",
-                         r->was_acknowledged ? ", was acknowledged" : "", r->is_acknowledged ? ", acknowledged" : "");
+            kap_buf_addf(&text, "\n      row m%d %s %s %s, %s: %s %s, known %#x%s%s%s", m->node, row.topic.p, row.id.p,
+                         kap_level_name(o->level), kap_sym_str(r->handler).p, kap_level_name(r->requested_level),
+                         results[r->result], kap_nflog_get_known_levels(r), r->is_skipped ? ", skipped" : "",
+                         r->is_due_again ? ", due again" : "", incidents[r->incident]);
         if (text.n && m->traced[a] != kap_str_hash(kap_buf_str(&text)))
             fprintf(stderr, "%s\n", text.p + 1);
         m->traced[a] = kap_str_hash(kap_buf_str(&text));
@@ -307,13 +308,14 @@ static void run_step(void *site)
 
 struct site *site_new(uint64_t seed, const struct site_options *options)
 {
+    wakeups_remove(options->removed_wakeups);
     static const struct sim_ops ops = { .datagram = on_datagram, .wake = on_wake };
     struct site *s = KAP_NEW(struct site);
     s->options = *options;
     s->sim = sim_new(seed);
     s->sim->only = getenv("KAP_TRACE");
     receivers_init(&s->receivers, s->sim);
-    sources_init(s);
+    sources_create(s);
     for (int i = 0; i < options->nmembers; i++)
         s->members[i] = (struct member){ .site = s, .node = sim_add(s->sim, &ops, &s->members[i]), .disk = disk_new() };
     for (int i = 0; i < options->nmembers; i++)

@@ -91,6 +91,8 @@ struct site_options {
     bool combines_messages;
     /* The clocks of all members step either way, and are corrected. Those of the sources stay right. */
     bool has_clock_steps;
+    /* Bits of the wake-ups that do nothing (wakeups.h). Notifications may then be late, but none may be lost. */
+    unsigned long long removed_wakeups;
 };
 
 struct site {
@@ -133,7 +135,7 @@ bool site_is_reachable(const struct member *m);
 void site_put_response(struct member *m, size_t index, json_t *definition);
 
 /* --- sources.c --- */
-void sources_init(struct site *s);
+void sources_create(struct site *s);
 /* Makes the source report this level from now on. A person or a script sends it to the member `to`. */
 void sources_set_level(struct site *s, enum alert alert, enum kap_level level, struct member *to);
 /* Does the sources' regular work. Call it every 100 ms. */

@@ -136,7 +136,7 @@ static void send_open_ended(struct member *m, enum alert alert, enum kap_level l
 
 /* --- All sources --- */
 
-void sources_init(struct site *s)
+void sources_create(struct site *s)
 {
     for (enum alert a = 0; a < ALERTS; a++) {
         struct kap_event *ev = make_posted_event(s, a, 0);

@@ -222,7 +222,7 @@ static void report_attempt(struct kap_dispatch *d, const struct job *j, const st
                                             .kind = j->handler ? j->handler->type->kind : NULL,
                                             .notifies_people = j->handler &&
                                                                j->handler->rules.deliver > KAP_DELIVER_ALL,
-                                            .has_closed_incident = j->http && j->http->has_closed_incident,
+                                            .has_closed_incident = j->http && kap_http_send_has_closed(j->http),
                                             .took_ns = dispatch_now(d) - j->began_ns,
                                             .status = j->http ? j->http->status : 0,
                                             .response = kap_is_shadow() ? KAP_STR(KAP_SHADOW_RESPONSE)
@@ -248,9 +248,9 @@ static unsigned find_possible_levels(const struct job *j, const struct kap_event
 {
     const struct kap_http_send *http = j->http;
     const bool is_rejected = http && (http->status / 100 == 4 || http->status == 503);
-    const enum kap_level level = http && http->is_closing_incident ? KAP_LEVEL_OK : ev->level;
+    const enum kap_level level = http && http->closing == KAP_CLOSING_RUNS ? KAP_LEVEL_OK : ev->level;
     return (j->cleared_ns && !is_rejected ? 1U << level : 0) |
-           (http && http->has_closed_incident ? 1U << KAP_LEVEL_OK : 0);
+           (http && kap_http_send_has_closed(http) ? 1U << KAP_LEVEL_OK : 0);
 }
 
 /* Returns the thread of the message that a chat has accepted, or 0 if the handler keeps no threads. */

@@ -331,7 +331,7 @@ static void abort_obsolete_requests(struct kap_dispatch *d)
         const bool was_sent = j->cleared_ns;
         if (!is_obsolete || (was_sent && dispatch_now(d) - j->cleared_ns < UNACKNOWLEDGED_NS))
             continue;
-        if (was_sent && (j->http->has_closed_incident || !kap_http_send_cancel(j->http))) {
+        if (was_sent && (kap_http_send_has_closed(j->http) || !kap_http_send_cancel(j->http))) {
             /* This is checked now, because after a long suspension of the process the request times out before its
              * response is read. */
             kap_http_send_check_late(j->http);

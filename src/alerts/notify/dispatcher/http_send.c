@@ -107,8 +107,8 @@ static int on_before_request(void *ctx, char *remote, char *local, int remote_po
     kap_unlock(&sockets.lock);
     s->cleared_ns = kap_clock_mono(&kap_clock_system);
     const bool may_send = kap_may_send(&s->env);
-    s->is_late |= s->has_closed_incident && !may_send; /* Another leader may have sent newer events. */
-    return may_send || s->has_closed_incident ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
+    s->is_late |= kap_http_send_has_closed(s) && !may_send; /* Another leader may have sent newer events. */
+    return may_send || kap_http_send_has_closed(s) ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 
 bool kap_http_send_cancel(const struct kap_http_send *s)
@@ -183,7 +183,7 @@ static void set_request(struct kap_http_send *s)
     set_url_and_body(s);
     curl_slist_free_all(s->headers);
     /* With the key in both requests, an endpoint could drop the event as a repetition of the recovery. */
-    s->headers = s->is_closing_incident ? NULL : curl_slist_append(NULL, s->idempotency_header);
+    s->headers = s->closing == KAP_CLOSING_RUNS ? NULL : curl_slist_append(NULL, s->idempotency_header);
     if (o->method)
         curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, o->method);
     for (size_t i = 0; o->headers && o->headers[i]; i++)
@@ -248,18 +248,13 @@ static enum kap_status build_request(const struct kap_handler_type *type, const 
     return KAP_OK;
 }
 
-/* Returns whether the event has to page, but the service may merge it into an open incident. An earlier outage may have
- * left one on purpose, or because a recovery was sent without knowledge of the key's suffix. A service with an alert
- * for each level, which is Alertmanager, has no incidents. */
-static bool is_incident_in_the_way(const struct kap_handler_type *type, const void *options,
-                                   const struct kap_handler_env *env, const struct kap_event *ev)
+/* Returns whether the event has to page, but the service may merge it into an incident of an earlier outage. That may
+ * have been left open on purpose, or because a recovery was sent without knowledge of the key's suffix. */
+static bool may_find_old_incident(const struct kap_handler_type *type, const void *options,
+                                  const struct kap_handler_env *env, const struct kap_event *ev)
 {
-    if (type->deliver != KAP_DELIVER_INCIDENT || type->alert_per_level)
-        return false;
-    const bool may_be_left_open = env->key_suffix ||
-                                  (type->leaves_incident_open && type->leaves_incident_open(options, env->config));
-    return (may_be_left_open && kap_topics_opens_incident(env->topics, ev, env->links.handler)) ||
-           kap_topics_needs_new_incident(env->topics, ev, env->links.handler);
+    return (env->key_suffix || (type->leaves_incident_open && type->leaves_incident_open(options, env->config))) &&
+           kap_topics_opens_incident(env->topics, ev, env->links.handler);
 }
 
 /* Puts a recovery before the event's request, which closes the incident whose key has this suffix. */
@@ -276,7 +271,7 @@ static void prepare_closing(const struct kap_handler_type *type, const void *opt
         return;
     s->event_request = s->out;
     s->out = closing;
-    s->is_closing_incident = true;
+    s->closing = KAP_CLOSING_RUNS;
 }
 
 enum kap_status kap_http_send_new(const struct kap_handler_type *type, const void *options,
@@ -316,7 +311,11 @@ enum kap_status kap_http_send_new(const struct kap_handler_type *type, const voi
     }
     s->env = *env;
     s->idempotency_header = make_idempotency_header(ev, s->arena);
-    if (ev->level == KAP_LEVEL_OK ? key.has_plain_too : is_incident_in_the_way(type, rendered, &chosen, ev))
+    const bool has_incidents = type->deliver == KAP_DELIVER_INCIDENT && !type->alert_per_level;
+    s->replaces_incident = has_incidents && kap_topics_needs_new_incident(env->topics, ev, env->links.handler);
+    if (ev->level == KAP_LEVEL_OK
+            ? key.has_plain_too
+            : s->replaces_incident || (has_incidents && may_find_old_incident(type, rendered, &chosen, ev)))
         prepare_closing(type, rendered, chosen, ev, ev->level == KAP_LEVEL_OK ? 0 : key.suffix, s);
     set_transport(s);
     set_request(s);
@@ -487,8 +486,13 @@ enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct ka
     const struct kap_str body = kap_buf_str(&s->body);
     json_auto_t *tree = kap_json_load_leniently(body, 0, NULL);
     struct kap_http_rule rule = choose_rule(s, type, tree, body);
-    if (s->is_closing_incident) /* The event itself was not sent, even if a broken response has a good status. */
+    if (s->closing ==
+        KAP_CLOSING_RUNS) /* The event itself was not sent, even if a broken response has a good status. */
         rule.verdict = KAP_RETRY;
+    if (rule.verdict == KAP_SENT && s->closing == KAP_CLOSING_REFUSED) {
+        kap_fail(err, KAP_EIO, "%.*s has refused to close an incident that pages nobody any more", KAP_STR_ARG(host));
+        return KAP_RETRY;
+    }
     if (rule.verdict != KAP_SENT) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         const struct kap_str why = read_error_message(s, type, tree, &text);
@@ -549,7 +553,7 @@ static bool amend_request(struct kap_http_send *s, const struct kap_handler_type
     if (s->amendments == MOST)
         return false;
     s->amendments++;
-    if (s->status == 413 && !s->is_closing_incident && s->short_body.n && s->out.body.n > s->short_body.n) {
+    if (s->status == 413 && s->closing != KAP_CLOSING_RUNS && s->short_body.n && s->out.body.n > s->short_body.n) {
         s->out.body = s->short_body;
         return true;
     }
@@ -563,17 +567,18 @@ static bool amend_request(struct kap_http_send *s, const struct kap_handler_type
 
 /* Continues with the event's request after the response to the closing of its old incident, and returns whether it did.
  * After a temporary failure both requests are retried later. A refusal, as for an incident that somebody has deleted,
- * must not keep the event from being sent. */
+ * must not keep the event from being sent. But if that may have gone into an acknowledged incident, both are retried.
+ */
 static bool continue_with_event(struct kap_http_send *s, const struct kap_handler_type *type)
 {
-    if (!s->is_closing_incident)
+    if (s->closing != KAP_CLOSING_RUNS)
         return false;
     const struct kap_str body = kap_buf_str(&s->body);
     json_auto_t *tree = kap_json_load_leniently(body, 0, NULL);
-    if (choose_rule(s, type, tree, body).verdict == KAP_RETRY)
+    const enum kap_verdict verdict = choose_rule(s, type, tree, body).verdict;
+    if (verdict == KAP_RETRY)
         return false;
-    s->is_closing_incident = false;
-    s->has_closed_incident = true;
+    s->closing = verdict != KAP_SENT && s->replaces_incident ? KAP_CLOSING_REFUSED : KAP_CLOSING_DONE;
     s->out = s->event_request;
     set_request(s);
     return true;

@@ -19,12 +19,13 @@ struct kap_http_send {
     CURL *easy;
     /* The current request, as the handler has built it. */
     struct kap_http_out out;
-    /* The current request is a recovery that closes the event's old incident, and `event_request` follows it. */
-    bool is_closing_incident;
+    /* The progress of a recovery that closes the event's old incident, before `event_request` is sent. Once it has a
+     * response, the event must follow even if this member's lease ends meanwhile: the retry is dropped if the other
+     * side of a partition has sent the same event, and the incident would stay closed. */
+    enum { KAP_CLOSING_NONE, KAP_CLOSING_RUNS, KAP_CLOSING_DONE, KAP_CLOSING_REFUSED } closing;
     struct kap_http_out event_request;
-    /* That recovery was sent. The event must follow even if this member's lease ends meanwhile: the retry is dropped if
-     * the other side of a partition has sent the same event, and the incident would stay closed. */
-    bool has_closed_incident;
+    /* The old incident pages nobody, so the event has no effect unless that is closed. */
+    bool replaces_incident;
     /* The header that identifies the event. */
     const char *idempotency_header;
     /* The URL before any redirect. */
@@ -94,5 +95,11 @@ struct kap_str kap_http_send_show_response(struct kap_http_send *s);
 enum kap_verdict kap_handler_attempt(const struct kap_handler_type *type, const void *options,
                                      const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_error *err);
+
+/* Returns whether the closing of an old incident has got its response. */
+static inline bool kap_http_send_has_closed(const struct kap_http_send *s)
+{
+    return s->closing > KAP_CLOSING_RUNS;
+}
 
 #endif

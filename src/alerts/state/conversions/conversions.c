@@ -16,8 +16,10 @@ bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, 
             r = kap_str_eq(kap_sym_str(o->nflog[i].handler), contact) ? &o->nflog[i] : r;
         if (!r)
             r = kap_nflog_add(o, kap_sym(contact), (struct kap_destination){ .options = kap_sym_c("{}") });
-        kap_nflog_note_level_change(r); /* An earlier record of the contact may have had the row's level. */
-        kap_nflog_note_accepted(r, level, o->level, wall_ns);
+        const struct kap_notification_result n = { .level = level, .result = KAP_RESULT_SENT, .wall_ns = wall_ns };
+        kap_nflog_forget_listed_result(r); /* An earlier record of the contact may have had the row's level. */
+        (void)kap_nflog_note_listed_result(r, &n, o->level);
+        kap_nflog_note_arrival(r, level);
         r->queued_ns = wall_ns;
         o->assumed_level = o->is_nflog_assumed ? o->assumed_level : o->state->sent_level;
         o->is_nflog_assumed = true;
@@ -48,8 +50,9 @@ static int64_t find_converted_step_start(struct kap_reconcile *v, const struct k
     for (size_t k = 0; k < step->n; k++)
         for (size_t c = 0; c < step->v[k].n; c++) {
             const struct kap_handler *h = step->v[k].contacts[c].handler;
-            const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, 0) ? kap_due_ensure_nflog_entry(v, h)
-                                                                                   : NULL;
+            const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, 0)
+                                                  ? kap_due_get_entry(v, &(struct kap_nflog_pass){ 0 }, h, true)
+                                                  : NULL;
             if (r && (!start_ns || r->queued_ns < start_ns))
                 start_ns = r->queued_ns;
         }

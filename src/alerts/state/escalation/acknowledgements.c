@@ -19,10 +19,6 @@
 
 #include <assert.h>
 
-/* How often a delayed acknowledgement is checked again. Polling is needed because neither a successful delivery nor a
- * change of another row sets this row's timer. */
-#define POLL_NS (2 * KAP_S)
-
 /* Handlers with `deliver: newest` are excluded, because the acknowledgement could be combined with other alerts. */
 bool kap_handler_takes_acknowledgements(const struct kap_handler *h)
 {
@@ -108,7 +104,7 @@ static bool are_all_acknowledged(struct kap_topics *ts, const struct incident *i
 {
     for (size_t i = 0; i < in->n; i++) {
         const struct kap_group_member *m = &in->v[i];
-        if (m->entry->is_open && m->alert->level != KAP_LEVEL_OK &&
+        if (kap_nflog_may_be_open(m->entry) && m->alert->level != KAP_LEVEL_OK &&
             !kap_nflog_is_acknowledged(ts, m->alert, m->entry, wall_ns))
             return false;
     }
@@ -130,25 +126,40 @@ static void mark_acknowledged(struct kap_topics *ts, const struct incident *in, 
 {
     for (size_t i = 0; i < in->n; i++) {
         const struct kap_group_member *m = &in->v[i];
-        if (!m->entry->is_open || m->entry->is_acknowledged)
+        if (!kap_nflog_may_be_open(m->entry) || m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED)
             continue;
-        kap_nflog_note_acknowledged(m->entry);
+        kap_nflog_set_incident(m->entry, KAP_INCIDENT_ACKNOWLEDGED);
         if (m->alert != own)
             kap_effects_add_change(ts, effects, m->alert);
     }
 }
 
-/* Returns whether the entry's incident may be open at the service. An uncertain one may have been opened by another
- * row. */
-static bool may_be_paging(const struct kap_nflog_entry *r)
+/* Returns the level that an acknowledgement names. */
+static enum kap_level get_open_level(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
 {
-    return r->is_open && (kap_nflog_get_levels(r) || r->is_uncertain);
+    return r->confirmed_level != KAP_LEVEL_OK ? r->confirmed_level : o->worst;
 }
 
-/* Returns the level that an acknowledgement for the open entry names. */
-static enum kap_level get_open_level(const struct kap_nflog_entry *r)
+/* Returns whether the entry needs a page, because its incident may have stopped paging. */
+static bool is_in_doubt(const struct kap_nflog_entry *r)
 {
-    return r->confirmed_level != KAP_LEVEL_OK ? r->confirmed_level : r->level;
+    return r->incident == KAP_INCIDENT_STALE && r->is_due_again;
+}
+
+/* What one alert doubts about the incident holds for all. That alert may be muted, so another one has to page. */
+static void spread_doubt(struct kap_topics *ts, const struct incident *in, struct kap_effects *effects)
+{
+    bool has_doubt = false;
+    for (size_t i = 0; i < in->n; i++)
+        has_doubt |= is_in_doubt(in->v[i].entry);
+    for (const struct kap_group_member *m = in->v; has_doubt && m < in->v + in->n; m++) {
+        if (m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED || is_in_doubt(m->entry) || !kap_nflog_is_open(m->entry) ||
+            (kap_nflog_is_pending(m->entry) && m->entry->incident == KAP_INCIDENT_STALE))
+            continue;
+        kap_nflog_doubt_acknowledgement(m->entry);
+        kap_effects_add_change(ts, effects, m->alert);
+        kap_row_set_timer(ts, m->alert, 0);
+    }
 }
 
 /* --- Groups --- */
@@ -160,9 +171,9 @@ static const struct kap_group_member *find_member_to_report(const struct kap_due
     const struct kap_group_member *open = NULL;
     bool is_paging = false;
     for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
-        if (!may_be_paging(m->entry))
+        if (!kap_nflog_may_be_open(m->entry))
             continue;
-        is_paging |= !m->entry->is_acknowledged;
+        is_paging |= m->entry->incident != KAP_INCIDENT_ACKNOWLEDGED;
         if (m->alert->level != KAP_LEVEL_OK &&
             (!open || kap_str_cmp(kap_state_id(m->alert->state), kap_state_id(open->alert->state)) < 0))
             open = m;
@@ -176,17 +187,20 @@ static void send_group_acknowledgement(const struct kap_due_group *g, const stru
     char id[KAP_GROUP_ID_BYTES];
     const struct kap_row_name name = { kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
     struct kap_event *alert = kap_row_decode_event(m->alert, kap_row_get_representative(g->ts, m->alert));
-    alert->level = get_open_level(m->entry);
+    alert->level = get_open_level(m->alert, m->entry);
     struct kap_group_builder b = kap_group_begin_event(name, kap_group_select_labels(g->h, alert), 1);
     kap_group_add_alert(&b, alert, m->alert->open_ns);
     b.ev->time_ns = g->now_ns;
     b.ev->level = b.ev->previous = b.ev->level_before = alert->level;
     kap_event_unref(alert);
-    struct kap_effect *e = kap_effects_add(g->effects, KAP_EFFECT_NOTIFY, name);
-    e->ev = kap_group_finish_event(&b, 1, 0);
-    e->ev->nth = KAP_NTH_ACKNOWLEDGEMENT;
-    e->handler = g->h->id;
-    e->note = KAP_STR("");
+    struct kap_event *ev = kap_group_finish_event(&b, 1, 0);
+    ev->nth = KAP_NTH_ACKNOWLEDGEMENT;
+    kap_effects_add_notification(g->effects, ev, g->h->id, NULL);
+}
+
+void kap_acknowledgement_prepare_group(const struct kap_due_group *g)
+{
+    spread_doubt(g->ts, &(struct incident){ .v = g->members, .n = g->n }, g->effects);
 }
 
 bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g)
@@ -214,21 +228,16 @@ bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g)
 static void send_acknowledgement(struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
     const struct incident in = find_incident(v->ts, v->alert, r);
-    const bool waits = has_pending(&in) || !are_all_acknowledged(v->ts, &in, v->now_ns);
-    const bool sends = !waits && may_be_paging(r);
-    if (waits)
-        kap_reconcile_again(v, v->now_ns + POLL_NS);
+    const bool sends = !has_pending(&in) && are_all_acknowledged(v->ts, &in, v->now_ns);
     if (sends)
         mark_acknowledged(v->ts, &in, v->alert, v->effects);
     kap_free(in.v);
     if (!sends)
         return;
     struct kap_event *shown = kap_reconcile_get_representative(v), *ev = kap_event_derive(shown, shown->topic);
-    ev->level = ev->previous = ev->level_before = get_open_level(r);
+    ev->level = ev->previous = ev->level_before = get_open_level(v->alert, r);
     ev->nth = KAP_NTH_ACKNOWLEDGEMENT;
-    struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_get_name(v->alert));
-    e->ev = ev;
-    e->handler = kap_sym_str(r->handler);
+    kap_effects_add_notification(v->effects, ev, kap_sym_str(r->handler), NULL);
 }
 
 /* Sends the acknowledgement for one notification log entry, if its handler takes acknowledgements and still has that
@@ -263,11 +272,23 @@ static void acknowledge_storm(const struct kap_reconcile *v, const struct ack_in
  * turn in the new round of the escalation instead. */
 static void end_acknowledgement(struct kap_reconcile *v, struct kap_nflog_entry *r)
 {
-    kap_nflog_note_acknowledgement_ended(r);
-    if (kap_is_contact(kap_sym_str(r->handler)) || kap_nflog_is_pending(r) || !r->is_open)
+    kap_nflog_set_incident(r, KAP_INCIDENT_STALE);
+    if (kap_is_contact(kap_sym_str(r->handler)) || kap_nflog_is_pending(r) || !kap_nflog_may_be_open(r))
         return;
-    kap_nflog_note_unknown_level(r);
+    kap_nflog_make_due_again(r);
     kap_reconcile_again(v, v->now_ns);
+}
+
+void kap_acknowledgement_prepare(struct kap_reconcile *v)
+{
+    for (const struct kap_nflog_entry *r = v->alert->nflog; r && r < v->alert->nflog + v->alert->nflog_count; r++) {
+        if (!is_in_doubt(r) || !r->destination.options || kap_nflog_is_grouped(v->alert, r) ||
+            !kap_nflog_has_incidents(v->ts, r, NULL))
+            continue;
+        const struct incident in = find_incident(v->ts, v->alert, r);
+        spread_doubt(v->ts, &in, v->effects);
+        kap_free(in.v);
+    }
 }
 
 void kap_acknowledgement_reconcile(struct kap_reconcile *v)
@@ -285,11 +306,36 @@ void kap_acknowledgement_reconcile(struct kap_reconcile *v)
         struct kap_nflog_entry *r = &o->nflog[i];
         /* A contact has just been paged although the alert is acknowledged, as at a change of shift. */
         const bool is_paged_again = r->queued_ns == v->now_ns && kap_is_contact(kap_sym_str(r->handler));
-        if (r->is_acknowledged && is_open && (!is_acknowledged || is_paged_again))
+        if (r->incident == KAP_INCIDENT_ACKNOWLEDGED && is_open && (!is_acknowledged || is_paged_again))
             end_acknowledgement(v, r);
-        if (is_acknowledged && r->is_open && !r->is_acknowledged && !kap_nflog_is_grouped(o, r))
+        if (is_acknowledged && kap_nflog_may_be_open(r) && r->incident != KAP_INCIDENT_ACKNOWLEDGED &&
+            !kap_nflog_is_grouped(o, r))
             reconcile_entry(v, r, ack.time_ns);
     }
+}
+
+/* Each row has a queue of its own, so a request may arrive after those of the others. */
+void kap_incident_note_result(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_nflog_entry *r,
+                              const struct kap_notification_result *n)
+{
+    const bool is_acknowledgement = n->tag == KAP_TAG_ACKNOWLEDGEMENT, is_success = n->result == KAP_RESULT_SENT;
+    const struct incident in = find_incident(ts, o, r);
+    for (const struct kap_group_member *m = in.v; m < in.v + in.n; m++) {
+        if (m->entry == r || m->alert->level == KAP_LEVEL_OK || !kap_nflog_is_open(m->entry))
+            continue;
+        kap_row_set_timer(ts, m->alert, 0);
+        if (n->result == KAP_RESULT_REFUSED ||
+            !(kap_rows_are_parts(o, m->alert) || kap_nflog_has_incidents(ts, r, NULL)))
+            continue;
+        if (is_acknowledgement && is_success != (m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED))
+            kap_nflog_doubt_acknowledgement(m->entry);
+        if (!is_acknowledgement && is_success && r->incident == KAP_INCIDENT_PAGING)
+            kap_nflog_note_new_incident(m->entry);
+        if (!is_acknowledgement && is_success && n->level == KAP_LEVEL_OK && !kap_rows_are_mirrors(ts, o, m->alert))
+            kap_nflog_make_due_again(m->entry);
+        kap_row_note_change(ts, m->alert);
+    }
+    kap_free(in.v);
 }
 
 /* --- Paging again --- */
@@ -301,13 +347,13 @@ void kap_incident_prepare_page(struct kap_reconcile *v, const struct kap_nflog_e
     bool has_paged = false;
     assert(in.n > 0); /* It includes `r`. */
     for (const struct kap_group_member *m = in.v; m < in.v + in.n; m++)
-        has_paged |= m->entry->is_open && kap_nflog_get_levels(m->entry) &&
+        has_paged |= kap_nflog_is_open(m->entry) && kap_nflog_get_open_levels(m->entry) &&
                      (kap_is_contact(kap_sym_str(m->entry->handler)) ||
                       m->entry->queued_ns < v->now_ns - KAP_RECENT_PAGE_NS);
     for (const struct kap_group_member *m = in.v; has_paged && m < in.v + in.n; m++) {
-        if (!m->entry->is_open || m->entry->was_acknowledged)
+        if (!kap_nflog_is_open(m->entry) || m->entry->incident != KAP_INCIDENT_PAGING)
             continue;
-        kap_nflog_note_stale_incident(m->entry);
+        kap_nflog_set_incident(m->entry, KAP_INCIDENT_STALE);
         if (m->alert != v->alert)
             kap_effects_add_change(v->ts, v->effects, m->alert);
     }
@@ -318,21 +364,22 @@ void kap_incident_prepare_page(struct kap_reconcile *v, const struct kap_nflog_e
  * for weeks, and we do not learn whether somebody has acknowledged it at the service. */
 static bool pages_nobody(const struct kap_group_member *m)
 {
-    return m->entry->was_acknowledged || (m->entry->confirmed_level != KAP_LEVEL_OK && kap_no_data_get_start(m->alert));
+    return m->entry->incident != KAP_INCIDENT_PAGING ||
+           (m->entry->confirmed_level != KAP_LEVEL_OK && kap_no_data_get_start(m->alert));
 }
 
 /* Returns whether the service regards the incident as acknowledged. An alert that it has accepted since the
  * acknowledgement has replaced the incident, for the other rows too. */
 static bool is_acknowledged_at_service(const struct incident *in)
 {
-    bool ret = false;
-    for (size_t i = 0; i < in->n; i++) {
-        const struct kap_nflog_entry *r = in->v[i].entry;
-        if (r->is_open && r->confirmed_level != KAP_LEVEL_OK && !pages_nobody(&in->v[i]))
-            return false;
-        ret |= pages_nobody(&in->v[i]) && (r->is_open || r->is_uncertain || kap_nflog_is_pending(r));
+    bool has_stopped = false, was_replaced = false;
+    for (const struct kap_group_member *m = in->v; m < in->v + in->n; m++) {
+        if (is_in_doubt(m->entry) || m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED)
+            return true;
+        was_replaced |= kap_nflog_is_open(m->entry) && m->entry->confirmed_level != KAP_LEVEL_OK && !pages_nobody(m);
+        has_stopped |= pages_nobody(m) && (kap_nflog_may_be_open(m->entry) || kap_nflog_is_pending(m->entry));
     }
-    return ret;
+    return has_stopped && !was_replaced;
 }
 
 /* Returns whether the incident has an open alert for which somebody has to be paged. An alert without data has paged
@@ -342,8 +389,9 @@ static bool needs_page(struct kap_topics *ts, const struct incident *in, int64_t
     for (size_t i = 0; i < in->n; i++) {
         const struct kap_group_member *m = &in->v[i];
         /* A follower that sends for the leader may still have an acknowledgement that the leader has ended. */
-        const bool has_ended = m->entry->was_acknowledged && !m->entry->is_acknowledged;
-        if (m->entry->is_open && m->alert->level != KAP_LEVEL_OK && (m->entry->was_acknowledged || !pages_nobody(m)) &&
+        const bool has_ended = m->entry->incident == KAP_INCIDENT_STALE;
+        if (kap_nflog_is_open(m->entry) && m->alert->level != KAP_LEVEL_OK &&
+            (m->entry->incident != KAP_INCIDENT_PAGING || !pages_nobody(m)) &&
             (has_ended || !kap_nflog_is_acknowledged(ts, m->alert, m->entry, wall_ns)))
             return true;
     }
@@ -392,7 +440,7 @@ bool kap_topics_opens_incident(struct kap_topics *ts, const struct kap_event *ev
         /* The handler's own recovery may wait behind this event. */
         const bool is_own = kap_str_eq(kap_sym_str(r->handler), handler) &&
                             kap_str_eq(kap_sym_str(in.v[i].alert->topic->name), ev->topic);
-        is_open |= r->confirmed_level != KAP_LEVEL_OK && (r->is_open || (is_own && kap_nflog_is_pending(r)));
+        is_open |= r->confirmed_level != KAP_LEVEL_OK && (kap_nflog_is_open(r) || (is_own && kap_nflog_is_pending(r)));
     }
     kap_unlock(&ts->lock);
     kap_free(in.v);

@@ -5,10 +5,6 @@
 #include "alerts/notify/destination.h"
 #include "alerts/state/escalation/announcement_event.h"
 #include "alerts/state/escalation/handovers.h"
-#include "base/time/duration.h"
-
-/* How often a row is checked while the alert itself is not delivered, which the announcement would replace. */
-#define POLL_NS (2 * KAP_S)
 
 /* Calls `fn` with the row's acknowledgement, or else with its handover. Returns false if it has neither. */
 static bool find_response(const struct kap_reconcile *v, const struct kap_active_alert *o, kap_silence_alert_fn fn,
@@ -58,8 +54,8 @@ static size_t include_others(struct kap_reconcile *v, const struct kap_nflog_ent
     for (size_t i = 0; i < ids.n; i++) {
         struct kap_active_alert *o = kap_row_find(v->ts, kap_row_get_name(v->alert).topic, ids.v[i]);
         struct kap_nflog_entry *other = o ? kap_nflog_find(o, r->handler, r->destination.address) : NULL;
-        if (!other || !other->is_open || other->thread != r->thread || other->announced_by == r->announced_by ||
-            find_author(v, o) != r->announced_by)
+        if (!other || !kap_nflog_is_open(other) || other->thread != r->thread ||
+            other->announced_by == r->announced_by || find_author(v, o) != r->announced_by)
             continue;
         other->announced_by = r->announced_by;
         kap_effects_add_change(v->ts, v->effects, o);
@@ -80,10 +76,9 @@ static void send_announcement(struct kap_reconcile *v, const struct kap_handler 
     /* With templates in its options, a handler may have sent each alert to another channel. */
     if (!h->has_option_templates || kap_handler_has_groups(h))
         ack.announcement.nmore = include_others(v, r, ack.ids);
-    struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_get_name(v->alert));
-    e->handler = kap_sym_str(r->handler);
-    e->ev = kap_announcement_make_event(alert, &ack.announcement);
-    e->ev->level = e->ev->previous = e->ev->level_before = r->confirmed_level;
+    struct kap_event *ev = kap_announcement_make_event(alert, &ack.announcement);
+    ev->level = ev->previous = ev->level_before = r->confirmed_level;
+    kap_effects_add_notification(v->effects, ev, kap_sym_str(r->handler), NULL);
 }
 
 static void reconcile_entry(struct kap_reconcile *v, struct kap_nflog_entry *r, uint16_t author)
@@ -94,9 +89,7 @@ static void reconcile_entry(struct kap_reconcile *v, struct kap_nflog_entry *r, 
                                        : kap_topic_find_handler(v->alert->topic, r->handler);
     const bool is_wanted = h && h->rules.announces_acknowledgements && !h->disabled &&
                            (kap_handler_has_groups(h) || kap_due_has_destination(v, h, r)) && kap_due_check_hours(v, h);
-    if (is_wanted && kap_nflog_is_pending(r))
-        kap_reconcile_again(v, v->now_ns + POLL_NS);
-    else if (is_wanted && r->confirmed_level != KAP_LEVEL_OK)
+    if (is_wanted && !kap_nflog_is_pending(r) && r->confirmed_level != KAP_LEVEL_OK) /* It would replace the alert. */
         send_announcement(v, h, r, author);
     if (is_contact)
         kap_handler_unref(h);
@@ -109,7 +102,7 @@ void kap_announcements_reconcile(struct kap_reconcile *v)
         struct kap_nflog_entry *r = &v->alert->nflog[i];
         if (!author)
             r->announced_by = 0;
-        else if (r->is_open && r->announced_by != author)
+        else if (kap_nflog_is_open(r) && r->announced_by != author)
             reconcile_entry(v, r, author);
     }
 }

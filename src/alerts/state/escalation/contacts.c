@@ -62,7 +62,7 @@ bool kap_contacts_note_unanswered(struct kap_topics *ts, struct kap_active_alert
     kap_handler_unref(contact);
     for (size_t i = 0; i < o->nflog_count; i++) {
         struct kap_nflog_entry *r = &o->nflog[i];
-        if (!r->is_open || r->queued_ns > sent_ns ||
+        if (!kap_nflog_is_open(r) || r->queued_ns > sent_ns ||
             !(r == own || (kap_nflog_is_of_contact(r, key) && kap_nflog_was_in_message(r, sent_ns - KAP_S))))
             continue;
         kap_nflog_note_unanswered(r, miss, wall_ns);
@@ -91,7 +91,7 @@ static bool has_service_failed(struct kap_reconcile *v, const struct kap_nflog_e
 /* A further call does not undo an unanswered one, or the problem would end and return with each call. */
 static enum kap_reach get_reach(struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
-    if ((r->nunanswered && !r->was_picked_up) || has_service_failed(v, r))
+    if ((r->nunanswered && r->miss != KAP_MISS_NO_KEY) || has_service_failed(v, r))
         return KAP_REACH_NONE;
     return r->nunanswered ? KAP_REACH_DOUBTFUL : KAP_REACH_LIKELY;
 }
@@ -114,10 +114,11 @@ static bool is_contact_eligible(struct kap_reconcile *v, struct kap_handler *h)
     return !h->disabled && kap_due_check_hours(v, h) && kap_due_matches(v, h, v->alert->previous);
 }
 
-/* Returns whether the contact has to be sent the alert's level. Nobody is called because a level has fallen. */
-static bool lacks_level(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h)
+/* Returns the bits (1 << level) of the levels that the contact may have. Nobody is called because a level has fallen.
+ */
+static unsigned get_wanted_levels(const struct kap_reconcile *v, const struct kap_handler *h)
 {
-    return r->is_uncertain || (kap_handler_makes_calls(h) ? r->level < v->alert->level : r->level != v->alert->level);
+    return (kap_handler_makes_calls(h) ? ~0U : 1U) << v->alert->level;
 }
 
 /* Returns when the contact is notified again in this turn, because of its `repeat` or an unanswered call. Returns
@@ -125,7 +126,7 @@ static bool lacks_level(const struct kap_reconcile *v, const struct kap_nflog_en
 static int64_t get_repetition_time(const struct kap_nflog_entry *r, const struct kap_handler *h, struct kap_turn turn)
 {
     const bool is_unanswered = r->result == KAP_RESULT_REFUSED && r->is_unanswered;
-    const bool repeats = h->rules.repeat_ns && !turn.is_acknowledged && (r->is_open || is_unanswered);
+    const bool repeats = h->rules.repeat_ns && !turn.is_acknowledged && (kap_nflog_is_open(r) || is_unanswered);
     const int64_t repeat_ns = repeats ? r->queued_ns + h->rules.repeat_ns : INT64_MAX;
     if (!is_unanswered || !kap_handler_makes_calls(h) || r->nunanswered > REDIALS_MAX)
         return repeat_ns;
@@ -139,19 +140,9 @@ static bool is_page_due(const struct kap_reconcile *v, const struct kap_nflog_en
     return r->queued_ns < turn.since_ns || get_repetition_time(r, h, turn) <= v->now_ns;
 }
 
-static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h,
-                   struct kap_turn turn)
-{
-    if (is_page_due(v, r, h, turn))
-        return true;
-    if (r->result == KAP_RESULT_REFUSED)
-        return !kap_due_is_refused(r, h);
-    return turn.is_acknowledged ? r->is_uncertain : !r->is_open || lacks_level(v, r, h);
-}
-
 static bool has_paged(const struct kap_nflog_entry *r)
 {
-    return r && (r->is_open || r->nunanswered);
+    return r && (kap_nflog_is_open(r) || r->nunanswered);
 }
 
 /* Returns the entry by which another row of the alert has paged the contact, unless this row has done so too. A page
@@ -173,8 +164,8 @@ static const struct kap_nflog_entry *find_page_of_other_row(const struct kap_rec
 /* Returns whether another row's page is recent and severe enough to stand for this row's own. */
 static bool covers_turn(const struct kap_reconcile *v, const struct kap_nflog_entry *page, struct kap_turn turn)
 {
-    return page->queued_ns >= turn.start_ns - KAP_RECENT_PAGE_NS && !page->is_uncertain &&
-           (page->level >= v->alert->level || page->nunanswered);
+    return page->queued_ns >= turn.start_ns - KAP_RECENT_PAGE_NS && !kap_nflog_is_uncertain(page) &&
+           (kap_nflog_get_level(page) >= v->alert->level || page->nunanswered);
 }
 
 /* Returns the reach of another row's page that stands for this row's own. */
@@ -205,13 +196,14 @@ static enum kap_reach notify_contact(struct kap_reconcile *v, struct kap_handler
         kap_reconcile_again(v, due_ns + SHARED_PAGE_WAIT_NS);
         return KAP_REACH_LIKELY;
     }
-    struct kap_nflog_entry *r = kap_due_ensure_nflog_entry(v, h);
-    if (is_due(v, r, h, turn)) {
-        const bool needs_incident = get_intrusion(h) == PAGING_SERVICE && is_page_due(v, r, h, turn);
+    struct kap_nflog_entry *r = kap_due_get_entry(v, &(struct kap_nflog_pass){ 0 }, h, true);
+    const struct kap_wanted wanted = { turn.is_acknowledged ? ~0U : get_wanted_levels(v, h),
+                                       is_page_due(v, r, h, turn) };
+    if (kap_due_lacks(r, h, wanted)) {
         if (r->queued_ns < turn.since_ns || !kap_handler_makes_calls(h))
             kap_nflog_forget_unanswered(r);
-        kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
-        if (needs_incident)
+        kap_due_send(v, r, h);
+        if (wanted.is_new && get_intrusion(h) == PAGING_SERVICE)
             kap_incident_prepare_page(v, r);
     }
     kap_reconcile_again(v, get_repetition_time(r, h, turn));
@@ -288,7 +280,8 @@ int64_t kap_contacts_get_answer_deadline(struct kap_reconcile *v, const struct k
         const struct kap_handler *h = p->contacts[i].handler;
         const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, h->destination.address);
         const int64_t answer_ns = KAP_MIN(step_ns - kap_step_get_contact_delay(p, i), ANSWER_NS);
-        if (!r || !r->is_open || answer_ns <= 0 || r->queued_ns > until_ns || get_reach(v, r) != KAP_REACH_LIKELY)
+        if (!r || !kap_nflog_is_open(r) || answer_ns <= 0 || r->queued_ns > until_ns ||
+            get_reach(v, r) != KAP_REACH_LIKELY)
             continue;
         if (r->result == KAP_RESULT_QUEUED) /* The result of the page will set the row's timer. */
             deadline_ns = KAP_MAX(deadline_ns, r->queued_ns + QUEUE_WAIT_MAX_NS);
@@ -304,14 +297,14 @@ void kap_contacts_send_updates(struct kap_reconcile *v)
 {
     for (size_t i = 0; i < v->alert->nflog_count; i++) {
         struct kap_nflog_entry *r = &v->alert->nflog[i];
-        const bool differs = r->is_open && (r->level != v->alert->level || r->is_uncertain);
+        const bool differs = kap_nflog_is_open(r) && !kap_nflog_has_level(r, v->alert->level);
         struct kap_handler *h = differs && kap_is_contact(kap_sym_str(r->handler))
                                     ? kap_topics_find_contact(v->ts, kap_sym_str(r->handler))
                                     : NULL;
-        if (h && lacks_level(v, r, h) && h->destination.address == r->destination.address &&
-            !kap_due_is_refused(r, h) && is_contact_eligible(v, h)) {
+        if (h && kap_due_lacks(r, h, (struct kap_wanted){ get_wanted_levels(v, h) }) &&
+            h->destination.address == r->destination.address && is_contact_eligible(v, h)) {
             kap_nflog_forget_unanswered(r); /* The earlier calls may have been about another outage. */
-            kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
+            kap_due_send(v, r, h);
         }
         kap_handler_unref(h);
     }

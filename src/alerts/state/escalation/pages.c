@@ -25,7 +25,7 @@ bool kap_pages_are_checked(const struct kap_handler *h)
  * it has the time of another event if several groups share the row. */
 static bool is_replaced(const struct kap_nflog_entry *r, const struct kap_event *ev, int64_t queued_ns)
 {
-    return r->level != ev->level ||
+    return r->requested_level != ev->level ||
            (r->tag != kap_notification_tag(ev->time_ns, ev->level, ev->nth) && r->queued_ns > queued_ns + QUEUEING_NS);
 }
 
@@ -49,13 +49,15 @@ static enum kap_page_state check_contact_page(struct kap_reconcile *v, const str
         return KAP_PAGE_NEEDLESS;
     if (!v->alert || (!is_call && !is_pending)) /* An SMS that is not pending is a replayed dead letter. */
         return KAP_PAGE_DUE;
-    if (is_pending && r->is_open && is_replaced(r, ev, v->now_ns - waited_ns))
+    if (is_pending && kap_nflog_is_open(r) && is_replaced(r, ev, v->now_ns - waited_ns))
         return KAP_PAGE_REPLACED;
     if (ev->level == KAP_LEVEL_OK)
         return KAP_PAGE_DUE;
-    /* With noRecoveries(), a rule reports things that have happened. A brief alert has no other chance to be sent. */
+    /* With noRecoveries(), a rule reports things that have happened. A brief alert has no other chance to be sent. A
+     * new leader does not know yet that its predecessor may have sent the SMS, which would then need a recovery. */
     if (v->alert->level == KAP_LEVEL_OK)
-        return is_call || (ev->recoverable && waited_ns > GATHERING_NS) ? KAP_PAGE_OBSOLETE : KAP_PAGE_DUE;
+        return is_call || (ev->recoverable && waited_ns > GATHERING_NS && v->ts->table.is_leader) ? KAP_PAGE_OBSOLETE
+                                                                                                  : KAP_PAGE_DUE;
     /* A follower may see the end of a silence later than the leader, and could not report the page as dropped. */
     const unsigned mutes = v->ts->table.is_leader ? kap_reconcile_get_mutes(v) : 0;
     const bool is_muted = mutes & KAP_MUTED_INHIBITED ||
@@ -81,14 +83,14 @@ static void check_called_alert(void *ctx, const struct kap_notification_result *
     struct call_check *c = ctx;
     const struct kap_active_alert *o = kap_row_find(c->ts, alert->row.topic, alert->row.id);
     const struct kap_nflog_entry *r = o ? kap_nflog_find_latest(o, alert->handler) : NULL;
-    const bool is_worse = r && r->level > alert->level && kap_nflog_is_pending(r);
+    const bool is_worse = r && r->requested_level > alert->level && kap_nflog_is_pending(r);
     c->has_recovery |= alert->level == KAP_LEVEL_OK;
     c->is_replaced |= is_worse && alert->level != KAP_LEVEL_OK;
     if (alert->level == KAP_LEVEL_OK || (o && o->level == KAP_LEVEL_OK) || is_worse ||
         (r && kap_nflog_is_acknowledged(c->ts, o, r, kap_clock_wall(c->ts->opts.clock))))
         return;
     c->has_open = true;
-    c->has_news |= !r || r->confirmed_level < alert->level;
+    c->has_news |= !r || r->confirmed_level < alert->level || r->incident == KAP_INCIDENT_STALE;
 }
 
 static enum kap_page_state check_handler_call(struct kap_reconcile *v, const struct kap_event *ev,

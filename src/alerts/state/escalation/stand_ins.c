@@ -46,7 +46,7 @@ static bool is_stand_in(const struct kap_nflog_entry *r)
 static bool has_failed(const struct kap_nflog_entry *r, int64_t now_ns)
 {
     if (kap_nflog_is_pending(r))
-        return r->is_open && r->listed_result == KAP_RESULT_RETRYING && now_ns - r->queued_ns >= FAILING_NS;
+        return kap_nflog_is_open(r) && r->listed_result == KAP_RESULT_RETRYING && now_ns - r->queued_ns >= FAILING_NS;
     return r->result == KAP_RESULT_REFUSED && r->listed_result == KAP_RESULT_REFUSED;
 }
 
@@ -357,7 +357,7 @@ static void add_stand_in(struct kap_reconcile *v)
     const struct kap_sym *name = kap_sym_c(kap_arena_printf(arena, "%s:%s", s.best.topic->name->s, h->name->s));
     const struct kap_destination to = kap_destination_pin(h, find_given_options(s.best.topic, h));
     struct kap_nflog_entry *r = kap_nflog_find(v->alert, name, to.address);
-    kap_due_send_to_former(v, r ? r : kap_nflog_add(v->alert, name, to), KAP_LEVEL_OK);
+    kap_due_send(v, r ? r : kap_nflog_add(v->alert, name, to), NULL);
 }
 
 /* Returns whether a stand-in is sent the problem again, because it may lack it or its service has been corrected. */
@@ -366,7 +366,7 @@ static bool is_due_again(const struct kap_reconcile *v, const struct kap_nflog_e
     if (kap_nflog_is_pending(r))
         return false;
     if (!has_failed(r, v->now_ns))
-        return r->is_uncertain;
+        return kap_nflog_is_uncertain(r);
     const struct kap_handler_type *type = find_type(v->ts, r);
     return type && kap_service_get_retry_time(type) > r->queued_ns;
 }
@@ -384,10 +384,10 @@ void kap_stand_ins_reconcile(struct kap_reconcile *v)
         if (!is_stand_in(r))
             continue;
         if (!is_muted && is_due_again(v, r))
-            kap_due_send_to_former(v, r, KAP_LEVEL_OK);
+            kap_due_send(v, r, NULL);
         nfailed += has_failed(r, v->now_ns);
-        nworking += r->is_open && !has_failed(r, v->now_ns);
-        has_arrived |= r->is_open && r->result == KAP_RESULT_SENT && !r->is_uncertain;
+        nworking += kap_nflog_is_open(r) && !has_failed(r, v->now_ns);
+        has_arrived |= kap_nflog_is_open(r) && r->result == KAP_RESULT_SENT && !kap_nflog_is_uncertain(r);
     }
     for (size_t i = 0; i < o->nescalations; i++) {
         nfailed += o->escalations[i].reached_nobody;

@@ -40,11 +40,11 @@ const struct kap_nflog_entry *kap_storm_find_page(const struct kap_reconcile *v,
 {
     const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, h->destination.address);
     const struct kap_active_alert *holder;
-    if (!v->storm.key || !is_incident_contact(h) || (r && r->is_open))
+    if (!v->storm.key || !is_incident_contact(h) || (r && kap_nflog_is_open(r)))
         return NULL;
     for (size_t at = 0; (holder = kap_table_match(&v->ts->table.by_storm, v->storm.key, &at));) {
         r = holder->storm_key == v->storm.key ? kap_nflog_find(holder, h->name, h->destination.address) : NULL;
-        if (r && r->is_open && r->level >= v->alert->level && r->result != KAP_RESULT_REFUSED &&
+        if (r && kap_nflog_is_open(r) && kap_nflog_get_level(r) >= v->alert->level && r->result != KAP_RESULT_REFUSED &&
             !kap_no_data_is_new_problem(v->alert, holder) &&
             (holder->level != KAP_LEVEL_OK || !is_past_first_round(v->alert)))
             return r;
@@ -54,7 +54,7 @@ const struct kap_nflog_entry *kap_storm_find_page(const struct kap_reconcile *v,
 
 bool kap_storm_keeps_page(struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
-    const bool keeps = v->alert->storm_key && v->storm.has_others && r->is_open && is_incident_contact(h);
+    const bool keeps = v->alert->storm_key && v->storm.has_others && kap_nflog_is_open(r) && is_incident_contact(h);
     if (keeps)
         kap_reconcile_again(v, v->now_ns + POLL_NS);
     return keeps;
@@ -67,7 +67,7 @@ static bool has_open_page(const struct kap_reconcile *v)
     for (size_t i = 0; i < v->alert->nflog_count && !has_page; i++) {
         const struct kap_nflog_entry *r = &v->alert->nflog[i];
         const struct kap_str id = kap_sym_str(r->handler);
-        struct kap_handler *h = r->is_open && kap_is_contact(id) ? kap_topics_find_contact(v->ts, id) : NULL;
+        struct kap_handler *h = kap_nflog_is_open(r) && kap_is_contact(id) ? kap_topics_find_contact(v->ts, id) : NULL;
         has_page = h && is_incident_contact(h);
         kap_handler_unref(h);
     }

@@ -9,8 +9,8 @@
  * - An alert that a message left out because it was muted has news again afterwards.
  * - A *pinned* destination, such as PagerDuty, has one incident for the group. That is closed when all alerts that it
  *   was sent have ended, even if they are muted or the handler was removed.
- * - If the alerts do not fit into one message, those with news go first, and any of these that remain stay out of
- *   date. */
+ * - If the alerts do not fit into one message, those with news go first, and any of these that remain keep their
+ *   news. */
 #include "alerts/state/grouping/groups.h"
 
 #include "alerts/notify/content/group_data.h"
@@ -20,7 +20,7 @@
 
 /* How a member appears in the message. */
 enum role {
-    /* The alert is left out and stays out of date, for example because it is muted. */
+    /* The alert is left out and keeps its news, for example because it is muted. */
     WITHHELD,
     /* The alert is listed as open. */
     FIRING,
@@ -44,6 +44,8 @@ struct flush {
     size_t counts[ROLES];
     /* Whether the destination is pinned, the handler is within its hours, and a listed member has news. */
     bool is_pinned, is_on, has_news;
+    /* The incident is acknowledged at the service, so the message has to replace it. */
+    bool is_acknowledged;
     /* The destination regards one of the withheld alerts as open. */
     bool has_withheld_open;
     /* A firing alert is still being evaluated, so the message may be repeated (evaluations.h). */
@@ -52,10 +54,11 @@ struct flush {
     enum kap_level level, previous;
 };
 
-/* Returns whether the destination may regard the alert as open. */
+/* Returns whether the destination may regard the alert as open. A refused message may have been meant to keep the
+ * incident open for other alerts. */
 static bool may_be_open_there(const struct kap_nflog_entry *r)
 {
-    return r->is_open || r->is_uncertain;
+    return kap_nflog_may_be_open(r) || (r->destination.options && r->result == KAP_RESULT_REFUSED && !r->is_skipped);
 }
 
 /* Returns whether the handler's `repeat` time has passed since the last message with an open alert. */
@@ -63,7 +66,7 @@ static bool is_to_be_repeated(const struct kap_due_group *g)
 {
     int64_t sent_ns = 0;
     for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++)
-        if (m->entry->is_open)
+        if (kap_nflog_is_open(m->entry))
             sent_ns = KAP_MAX(sent_ns, m->entry->queued_ns);
     return g->h && g->h->rules.repeat_ns && sent_ns && g->now_ns - sent_ns >= g->h->rules.repeat_ns;
 }
@@ -128,15 +131,18 @@ static void assign_role(struct flush *f, size_t i)
     const struct kap_group_member *m = &f->g->members[i];
     struct kap_reconcile v = { .ts = f->g->ts, .alert = m->alert, .now_ns = f->g->now_ns };
     const enum role role = m->alert->level != KAP_LEVEL_OK ? find_open_role(f, &v) : find_ended_role(f, &v, m->entry);
-    const enum kap_level level = m->alert->level, sent = m->entry->level;
+    const enum kap_level level = m->alert->level, sent = kap_nflog_get_level(m->entry);
     if (role == FIRING && !f->may_repeat)
         f->may_repeat = !kap_evaluations_have_expired(v.ts, m->alert, kap_reconcile_get_representative(&v));
     kap_reconcile_done(&v);
     f->roles[i] = role;
     f->counts[role]++;
-    f->has_news |= (role == FIRING || role == ENDED) && kap_group_member_has_news(m);
+    f->has_news |= role == ACKNOWLEDGED ? m->entry->is_due_again
+                                        : (role == FIRING || role == ENDED) && kap_group_member_has_news(m);
+    f->is_acknowledged |= m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED;
     f->has_withheld_open |= (role == WITHHELD || role == ACKNOWLEDGED) &&
-                            (f->is_pinned ? may_be_open_there(m->entry) : m->entry->is_open && !m->entry->is_uncertain);
+                            (f->is_pinned ? may_be_open_there(m->entry)
+                                          : kap_nflog_is_open(m->entry) && !kap_nflog_is_uncertain(m->entry));
     f->previous = KAP_MAX(f->previous, sent);
     if (role == FIRING || role == ACKNOWLEDGED)
         f->level = KAP_MAX(f->level, level);
@@ -226,12 +232,8 @@ static void add_reason(const struct flush *f, struct kap_event *ev)
 /* Records that the member is listed in the queued message `ev`. */
 static void record_sent(const struct kap_due_group *g, const struct kap_group_member *m, const struct kap_event *ev)
 {
-    const struct kap_queued_notification n = { .level = m->alert->level,
-                                               .cause = g->h ? KAP_CAUSE_RECONCILE : KAP_CAUSE_FORMER_DESTINATION,
-                                               .queued_ns = g->now_ns,
-                                               .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth),
-                                               .handler_version = kap_due_get_handler_version(g->h) };
-    kap_nflog_note_group_queued(m->entry, &n);
+    const struct kap_reconcile v = { .ts = g->ts, .alert = m->alert, .now_ns = g->now_ns };
+    kap_due_record_request(&v, m->entry, g->h, m->alert->level, kap_notification_tag(ev->time_ns, ev->level, ev->nth));
     kap_effects_add_change(g->ts, g->effects, m->alert);
 }
 
@@ -244,16 +246,16 @@ static void send_message(const struct flush *f)
     KAP_AUTO_FREE struct kap_group_member *listed = KAP_ARRAY(struct kap_group_member, g->n);
     struct kap_event *ev = make_event(f, listed, list_members(f, listed));
     add_reason(f, ev);
-    for (size_t i = 0; i < ev->nrows; i++)
+    for (size_t i = 0; i < ev->nrows; i++) {
+        if (f->is_acknowledged)
+            kap_nflog_set_incident(listed[i].entry, KAP_INCIDENT_STALE);
         record_sent(g, &listed[i], ev);
+    }
     if (g->h)
         kap_buf_add(&handler, g->h->id);
     else
         kap_alert_table_add_former(g->ts, listed[0].entry, &handler);
-    struct kap_effect *e = kap_effects_add(g->effects, KAP_EFFECT_NOTIFY, (struct kap_row_name){ ev->topic, ev->id });
-    e->ev = ev;
-    e->handler = kap_arena_str(g->effects->arena, kap_buf_str(&handler));
-    e->note = KAP_STR("");
+    kap_effects_add_notification(g->effects, ev, kap_buf_str(&handler), NULL);
 }
 
 /* Updates the members that no message lists. Ended ones count as up to date. A withheld alert becomes uncertain if a
@@ -264,11 +266,12 @@ static void update_unlisted(const struct flush *f, bool sends)
         const struct kap_group_member *m = &f->g->members[i];
         const enum role role = f->roles[i];
         if (role == SKIPPED || (!sends && (role == ENDED || role == BRIEF)))
-            kap_nflog_note_member_up_to_date(m->entry, m->alert->level);
-        else if (sends && role == WITHHELD && !f->is_pinned && m->entry->is_open && !m->entry->is_uncertain)
-            kap_nflog_note_unknown_level(m->entry);
-        else if (sends && role == WITHHELD && m->entry->is_acknowledged)
-            kap_nflog_note_acknowledgement_ended(m->entry); /* The message makes the incident page again. */
+            kap_nflog_note_skipped(m->entry, m->alert->level);
+        else if (sends && role == WITHHELD && !f->is_pinned && kap_nflog_is_open(m->entry) &&
+                 !kap_nflog_is_uncertain(m->entry))
+            kap_nflog_make_due_again(m->entry);
+        else if (sends && role == WITHHELD && m->entry->incident != KAP_INCIDENT_PAGING && f->is_pinned)
+            kap_nflog_note_new_incident(m->entry);
         else
             continue;
         kap_effects_add_change(f->g->ts, f->g->effects, m->alert);
@@ -280,7 +283,7 @@ static bool has_deferred_open_alert(const struct kap_due_group *g)
 {
     for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
         const struct kap_reconcile v = { .ts = g->ts, .alert = m->alert, .now_ns = g->now_ns };
-        if (m->alert->level != KAP_LEVEL_OK && m->entry->is_open && kap_absence_defers_row(&v))
+        if (m->alert->level != KAP_LEVEL_OK && kap_nflog_is_open(m->entry) && kap_absence_defers_row(&v))
             return true;
     }
     return false;

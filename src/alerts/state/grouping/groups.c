@@ -1,5 +1,5 @@
 /* Keeps the members and timers of the groups of handlers with the option `group`, which groups.h explains. Such a
- * handler is never sent a single event. Its notification log entries stay out of date, as if the alerts were muted,
+ * handler is never sent a single event. Its alerts wait, as if they were muted,
  * until their group is due. That is `wait` after the group's oldest alert began, and then once in each `interval`.
  *
  * Groups are not stored. The address in such an entry is a hash of the handler, its destination and the group's labels.
@@ -34,8 +34,6 @@ struct group {
     int64_t due_ns;
     /* Wall-clock time at which the members' acknowledgements are checked, or INT64_MAX if that is not needed. */
     int64_t ack_check_ns;
-    /* The other side of a partition may have acknowledged the group's incident, for the members that it knew. */
-    bool may_be_acknowledged;
     /* Position in the heap of group timers. */
     size_t timer;
 };
@@ -210,7 +208,7 @@ static void index_member(struct kap_topics *ts, const struct kap_group_member *m
     g->wait_ns = wait_ns;
     g->interval_ns = interval_ns;
     (void)kap_map_put(g->ids, kap_state_id(m->alert->state), g);
-    if (h && kap_handler_takes_acknowledgements(h) && m->entry->is_open && g->ack_check_ns == INT64_MAX)
+    if (h && kap_handler_takes_acknowledgements(h) && kap_nflog_may_be_open(m->entry) && g->ack_check_ns == INT64_MAX)
         set_ack_timer(ts, g, kap_clock_wall(ts->opts.clock) + ACK_CHECK_NS);
 }
 
@@ -225,46 +223,39 @@ static bool has_group_entry(const struct kap_active_alert *o, const struct kap_h
     return false;
 }
 
-void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h)
+bool kap_groups_may_have_news(const struct kap_new_event *e, const struct kap_handler *h)
 {
-    if (!e->alert)
-        return;
-    kap_due_note_missed_change(e, h);
-    e->needs_reconcile = e->needs_reconcile || e->has_changed ||
-                         (e->alert->level != KAP_LEVEL_OK && !has_group_entry(e->alert, h));
+    const struct kap_active_alert *o = e->row.alert;
+    return o->level != e->level_before || (o->level != KAP_LEVEL_OK && !has_group_entry(o, h));
 }
 
-/* A pinned destination becomes uncertain, because each side may have closed the group's incident while the other side
- * had an open alert in it. */
-void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o)
+/* Each side may have resolved the group while the other had an open alert in it. So what only the other side has
+ * listed is listed again, and a recovery causes a further message if the group has open alerts. */
+void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o, bool have_we_sent)
 {
     for (size_t i = 0; o && i < o->nflog_count; i++) {
         struct kap_nflog_entry *r = &o->nflog[i];
         if (!r->queued_ns || !kap_nflog_is_grouped(o, r))
             continue;
-        if (r->destination.options)
-            kap_nflog_note_unknown_level(r);
-        if (r->level != o->level)
-            kap_nflog_note_missed_event(r);
-        const struct kap_group_key key = { o->topic->name, r->handler, r->destination.address };
-        struct group *g = kap_map_get(ts->table.groups, get_key_bytes(&key));
-        if (g)
-            g->may_be_acknowledged |= r->was_acknowledged && !r->is_acknowledged;
+        if (r->destination.options || (o->level != KAP_LEVEL_OK && !have_we_sent))
+            kap_nflog_make_due_again(r);
+        else if (o->level == KAP_LEVEL_OK)
+            r->queued_ns = 0;
         kap_row_note_change(ts, o);
     }
 }
 
-/* Removes the row's entries in the handler's other groups, except pinned ones. Returns the level that the entry in the
- * new group inherits, or OK. */
-static enum kap_level leave_other_groups(struct kap_active_alert *o, const struct kap_handler *h, uint64_t address)
+/* Removes the row's entries in the handler's other groups, except pinned ones. Returns the bits of the levels at which
+ * they may have left the alert open. */
+static unsigned leave_other_groups(struct kap_active_alert *o, const struct kap_handler *h, uint64_t address)
 {
-    enum kap_level sent = KAP_LEVEL_OK;
+    unsigned sent = 0;
     for (size_t i = o->nflog_count; i-- > 0;) {
         struct kap_nflog_entry *r = &o->nflog[i];
         if (r->handler != h->name || r->destination.options || r->destination.address == address)
             continue;
-        if (r->is_open && !h->destination.options)
-            sent = r->level;
+        if (kap_nflog_may_be_open(r) && !h->destination.options)
+            sent |= kap_nflog_get_open_levels(r) | 1U << r->requested_level;
         kap_nflog_remove(o, r);
     }
     return sent;
@@ -294,8 +285,7 @@ static void adopt_renamed_entry(struct kap_reconcile *v, const struct kap_handle
         struct kap_nflog_entry *own = kap_nflog_find(v->alert, h->name, address);
         old->handler = h->name;
         old->destination.address = address;
-        if (kap_nflog_is_pending(old)) /* The result of the pending message will arrive under the former ID. */
-            kap_nflog_note_unknown_outcome(old);
+        kap_nflog_note_lost_request(old); /* The result of a pending message will arrive under the former ID. */
         if (own)
             kap_nflog_remove(v->alert, own->queued_ns ? old : own);
         return;
@@ -317,7 +307,7 @@ static uint64_t choose_group(const struct kap_active_alert *o, const struct kap_
     const struct kap_nflog_entry *shared = needs_own_incident(h, ev)
                                                ? kap_nflog_find(o, h->name, hash_group(h, h->id, ev))
                                                : NULL;
-    return shared && shared->is_open ? shared->destination.address : kap_group_find_address(h, ev);
+    return shared && kap_nflog_is_open(shared) ? shared->destination.address : kap_group_find_address(h, ev);
 }
 
 /* Gives the row an entry in the handler's group for its labels, if the handler matches it or was sent it in another
@@ -334,31 +324,12 @@ static void join_group(struct kap_reconcile *v, struct kap_handler *h)
         return;
     const struct kap_event ev = borrow_event(v);
     const struct kap_destination to = { choose_group(o, h, &ev), h->destination.options };
-    const enum kap_level sent = leave_other_groups(o, h, to.address);
+    const unsigned sent = leave_other_groups(o, h, to.address);
     struct kap_nflog_entry *r = kap_nflog_find(o, h->name, to.address);
     if (r)
         r->destination = to;
-    else if (matches || sent != KAP_LEVEL_OK)
-        kap_nflog_note_regrouped(kap_nflog_add(o, h->name, to), sent);
-}
-
-/* Sets whether the member's entry is out of date. A refusal is forgotten when the row or the
- * handler has changed. The refused message may have been meant to keep the incident open for other alerts, so a pinned
- * destination then gets this row's recovery in any case. */
-static void compare_entry(const struct kap_group_member *m, const struct kap_handler *h)
-{
-    struct kap_nflog_entry *r = m->entry;
-    if (r->result == KAP_RESULT_REFUSED) {
-        if (!r->is_out_of_date && kap_due_is_refused(r, r->is_to_former_address ? NULL : h))
-            return;
-        kap_nflog_forget_refusal(r);
-        if (r->destination.options)
-            kap_nflog_note_unknown_level(r);
-    }
-    if (m->alert->level != KAP_LEVEL_OK)
-        kap_nflog_compare_level(r, m->alert->level);
-    else if (r->is_open)
-        kap_nflog_note_missed_event(r);
+    else if (matches || sent)
+        kap_nflog_note_possible_levels(kap_nflog_add(o, h->name, to), sent);
 }
 
 void kap_groups_reconcile_row(struct kap_reconcile *v)
@@ -375,12 +346,8 @@ void kap_groups_reconcile_row(struct kap_reconcile *v)
     }
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_group_member m = { o, &o->nflog[i] };
-        if (!kap_nflog_is_grouped(o, m.entry))
-            continue;
-        h = find_grouping_handler(o->topic, m.entry->handler);
-        compare_entry(&m, h);
-        if (is_member(&m))
-            index_member(v->ts, &m, h);
+        if (kap_nflog_is_grouped(o, m.entry) && is_member(&m))
+            index_member(v->ts, &m, find_grouping_handler(o->topic, m.entry->handler));
     }
 }
 
@@ -389,7 +356,7 @@ void kap_groups_index_open_incidents(struct kap_reconcile *v)
     struct kap_active_alert *o = v->alert;
     for (size_t i = 0; i < o->nflog_count && o->level != KAP_LEVEL_OK; i++) {
         const struct kap_group_member m = { o, &o->nflog[i] };
-        if (m.entry->is_open && kap_nflog_is_grouped(o, m.entry))
+        if (kap_nflog_is_open(m.entry) && kap_nflog_is_grouped(o, m.entry))
             index_member(v->ts, &m, find_grouping_handler(o->topic, m.entry->handler));
     }
 }
@@ -432,7 +399,7 @@ static int64_t compute_due_time(const struct group *g, const struct kap_due_grou
     for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
         began_ns = KAP_MIN(began_ns, m->alert->timestamps.began_ns);
         /* The message of an uncertain entry may have been lost, but not if it was refused. */
-        if (!m->entry->is_uncertain || m->entry->result == KAP_RESULT_REFUSED)
+        if (!kap_nflog_is_uncertain(m->entry) || m->entry->result == KAP_RESULT_REFUSED)
             sent_ns = KAP_MAX(sent_ns, m->entry->queued_ns);
         if (kap_group_member_has_news(m))
             news_ns = KAP_MIN(news_ns, kap_alert_timestamps_latest(&m->alert->timestamps));
@@ -461,17 +428,6 @@ static bool has_deferred_news(const struct kap_due_group *due)
     return false;
 }
 
-/* Records for all members that the incident may be acknowledged, so that it is replaced if one of them needs a page. */
-static void doubt_acknowledgement(const struct kap_due_group *due)
-{
-    for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
-        if (!m->entry->is_open)
-            continue;
-        kap_nflog_note_unknown_acknowledgement(m->entry);
-        kap_effects_add_change(due->ts, due->effects, m->alert);
-    }
-}
-
 size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects)
 {
     struct group *g = kap_heap_peek(&ts->table.group_timers);
@@ -480,9 +436,7 @@ size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct 
     KAP_AUTO_FREE struct kap_group_member *members = KAP_ARRAY(struct kap_group_member, n + 1);
     struct kap_due_group due = { .ts = ts, .effects = effects, .key = g->key, .members = members, .now_ns = now_ns };
     collect_members(g, &due);
-    if (g->may_be_acknowledged)
-        doubt_acknowledgement(&due);
-    g->may_be_acknowledged = false;
+    kap_acknowledgement_prepare_group(&due);
     if (g->ack_check_ns != INT64_MAX) /* This comes first, because the flush drops the members that have ended. */
         set_ack_timer(ts, g, kap_acknowledgement_reconcile_group(&due) ? INT64_MAX : now_ns + ACK_CHECK_NS);
     int64_t next_ns = due.due_ns = g->due_ns ? g->due_ns : compute_due_time(g, &due);

@@ -32,12 +32,11 @@ void kap_groups_init(struct kap_topics *ts);
 void kap_groups_forget_all(struct kap_topics *ts);
 /* Returns whether the entry belongs to a handler with `group`, so that these two files decide what it is sent. */
 bool kap_nflog_is_grouped(const struct kap_active_alert *o, const struct kap_nflog_entry *r);
-/* Handles a new event for a grouping handler. Nothing is sent: the handler's entries become out of date if the level
- * has changed, and the row is reconciled if necessary. */
-void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h);
+/* Returns whether a new event may change the row's place in the handler's groups. The row must have an active alert. */
+bool kap_groups_may_have_news(const struct kap_new_event *e, const struct kap_handler *h);
 /* Updates the row's grouped entries after the other side of a partition has sent notifications for the row. `o` may be
  * NULL. */
-void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o);
+void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o, bool have_we_sent);
 /* Adds the row to the group of each grouping handler that matches it, and finds out whether it has news there. */
 void kap_groups_reconcile_row(struct kap_reconcile *v);
 /* Adds a row that is not reconciled yet to the groups whose destinations have it as open. Otherwise the end of their
@@ -74,16 +73,26 @@ struct kap_due_group {
 /* Sends the group's message if one is needed, and returns whether it did. */
 bool kap_group_flush(const struct kap_due_group *g);
 
+/* Makes all alerts of the group due if one of them doubts that its incident pages (acknowledgements.c). */
+void kap_acknowledgement_prepare_group(const struct kap_due_group *g);
 /* Acknowledges the group's incident at its service if all its alerts are acknowledged (acknowledgements.c). Returns
  * false if that has to be tried again, because a message is still pending. */
 bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g);
 
-/* Returns whether the destination lacks the member's present state. What it has refused is sent again at the next
- * interval, unless its handler is gone. */
+/* Returns whether the destination lacks the row's present state. An alert that began and ended between two messages is
+ * news too. What the destination has refused is sent again at the next interval, unless its handler is gone. */
+static inline bool kap_group_entry_has_news(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
+{
+    if (r->is_skipped)
+        return !kap_nflog_has_level(r, o->level);
+    if (r->result == KAP_RESULT_REFUSED)
+        return r->cause != KAP_CAUSE_FORMER_DESTINATION || r->requested_level != o->level;
+    return !kap_nflog_has_level(r, o->level) || (o->level == KAP_LEVEL_OK && r->queued_ns < o->timestamps.began_ns);
+}
+
 static inline bool kap_group_member_has_news(const struct kap_group_member *m)
 {
-    const struct kap_nflog_entry *r = m->entry;
-    return r->result == KAP_RESULT_REFUSED ? !r->is_to_former_address : r->is_out_of_date || r->is_uncertain;
+    return kap_group_entry_has_news(m->alert, m->entry);
 }
 
 #endif

@@ -24,15 +24,6 @@ static void set_status(struct kap_topics *ts, struct kap_alert_source *s, enum k
 
 /* --- Renewing a row --- */
 
-static bool makes_calls(const struct kap_topic *t, const struct kap_sym *handler)
-{
-    const struct kap_handler *h;
-    for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
-        if (h->name == handler)
-            return kap_handler_makes_calls(h);
-    return false;
-}
-
 void kap_row_renew(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
 {
     const int64_t renewed_ns = KAP_MAX(wall_ns, kap_alert_timestamps_latest(&o->timestamps) + 1);
@@ -43,11 +34,14 @@ void kap_row_renew(struct kap_topics *ts, struct kap_active_alert *o, int64_t wa
         o->escalations[i].is_paused = true;
     for (size_t i = 0; i < o->nflog_count; i++) {
         struct kap_nflog_entry *entry = &o->nflog[i];
-        /* Somebody may have acknowledged the old incident at the service, which would then page nobody. */
-        if (entry->is_open && entry->destination.options)
-            kap_nflog_note_stale_incident(entry);
-        if (entry->is_open && !(o->nescalations && kap_is_contact(kap_sym_str(entry->handler))))
-            kap_nflog_note_renewal(entry, makes_calls(o->topic, entry->handler));
+        if (!kap_nflog_is_open(entry))
+            continue;
+        /* Somebody may have acknowledged the old incident at the service, and nobody is called twice about a level. */
+        kap_nflog_set_incident(entry, KAP_INCIDENT_STALE);
+        if (o->nescalations && kap_is_contact(kap_sym_str(entry->handler)))
+            continue;
+        kap_nflog_make_due_again(entry);
+        kap_nflog_forget_listed_result(entry);
     }
     kap_row_set_timer(ts, o, 0);
 }

@@ -467,8 +467,8 @@ static void begin_anew(struct kap_topics *ts, struct kap_active_alert *o, int64_
 {
     o->timestamps.began_ns = KAP_MAX(kap_clock_wall(ts->opts.clock), kap_alert_timestamps_latest(&o->timestamps) + 1);
     for (struct kap_nflog_entry *r = o->nflog; r && r < o->nflog + o->nflog_count; r++)
-        if (r->is_open && r->queued_ns < closed_ns && !kap_is_contact(kap_sym_str(r->handler)))
-            kap_nflog_note_unknown_level(r);
+        if (kap_nflog_is_open(r) && r->queued_ns < closed_ns && !kap_is_contact(kap_sym_str(r->handler)))
+            kap_nflog_make_due_again(r);
     kap_effects_add_change(ts, effects, o);
     kap_row_set_timer(ts, o, 0);
 }

@@ -90,7 +90,7 @@ static bool is_listed_in_group(struct kap_topics *ts, struct kap_row_name row)
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
     for (size_t i = 0; o && i < o->nflog_count; i++)
-        is_listed |= o->nflog[i].is_open && kap_nflog_is_grouped(o, &o->nflog[i]);
+        is_listed |= kap_nflog_is_open(&o->nflog[i]) && kap_nflog_is_grouped(o, &o->nflog[i]);
     kap_unlock(&ts->lock);
     return is_listed;
 }

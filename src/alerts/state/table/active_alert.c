@@ -8,8 +8,6 @@
 #include "base/memory/small_alloc.h"
 #include "base/time/duration.h"
 
-#include <assert.h>
-
 #define BRIEF_RECOVERY_NS (2 * KAP_MINUTE) /* After a longer recovery, an alert always begins a new escalation. */
 
 struct kap_active_alert *kap_active_alert_new(void)
@@ -34,19 +32,12 @@ bool kap_active_alert_has_due(const struct kap_active_alert *alert)
 {
     for (const struct kap_nflog_entry *entry = alert->nflog; entry && entry < alert->nflog + alert->nflog_count;
          entry++) {
-        const bool lacks_recovery = entry->destination.options ? entry->is_open
-                                                               : entry->is_out_of_date && entry->level != KAP_LEVEL_OK;
-        if ((entry->result != KAP_RESULT_REFUSED && (lacks_recovery || entry->is_uncertain)) ||
-            (entry->is_from_reconcile && kap_nflog_is_pending(entry)))
+        const bool has_refused = entry->result == KAP_RESULT_REFUSED && entry->requested_level == KAP_LEVEL_OK;
+        if ((!kap_nflog_has_level(entry, KAP_LEVEL_OK) && !has_refused) ||
+            (entry->cause != KAP_CAUSE_NEW_EVENT && kap_nflog_is_pending(entry)))
             return true;
     }
     return alert->is_nflog_assumed && alert->assumed_level != KAP_LEVEL_OK;
-}
-
-void kap_active_alert_assert_legal(const struct kap_active_alert *alert)
-{
-    for (size_t i = 0; i < alert->nflog_count; i++)
-        assert(kap_nflog_is_legal(&alert->nflog[i]));
 }
 
 static void free_escalations(struct kap_active_alert *alert)
@@ -120,7 +111,7 @@ void kap_active_alert_set_level(struct kap_active_alert *alert, enum kap_level l
     alert->level_ns = time_ns;
     alert->timestamps.reached_ns[level] = changed_ns;
     for (size_t i = 0; i < alert->nflog_count; i++)
-        kap_nflog_note_level_change(&alert->nflog[i]);
+        kap_nflog_forget_listed_result(&alert->nflog[i]);
     if (level != KAP_LEVEL_OK)
         return;
     alert->ended_ns = KAP_MAX(time_ns, alert->open_ns);

@@ -209,8 +209,6 @@ void kap_active_alert_free(struct kap_active_alert *alert);
 /* Returns whether a destination may still have to be sent something, such as a recovery. It is called for a row that is
  * OK, which must keep its active alert as long as this is true. */
 bool kap_active_alert_has_due(const struct kap_active_alert *alert);
-/* Asserts that each entry of the notification log is in a legal state. */
-void kap_active_alert_assert_legal(const struct kap_active_alert *alert);
 /* Records a change of the row's level, after the caller has updated the sources. `time_ns` is the data time of the
  * change, and `wall_ns` the leader's clock. Leaving OK begins a new episode, and returning to OK ends or
  * interrupts the escalations. The caller sets `open_ns`. */
@@ -249,15 +247,18 @@ void kap_active_alert_encode(const struct kap_active_alert *alert, struct kap_bu
 /* Returns the decoded active alert, which the caller owns, or NULL if the data is damaged. */
 struct kap_active_alert *kap_active_alert_decode(struct kap_str encoded);
 
-/* Merges the notification log, the timestamps and the escalations of `other`, which is another version of the same row,
- * into the first argument (merge.c). This is mainly needed after a partition. The first argument must be the version
- * with the later event. If only one version has changed since both were equal, `trusted` is that version. It is NULL if
- * both have changed. Timestamps and escalations are merged only if both versions are open in the same episode. */
-void kap_active_alert_merge(struct kap_active_alert *alert, const struct kap_active_alert *other,
-                            const struct kap_active_alert *trusted);
-/* Marks the pinned destinations as uncertain for which `other` still had a pending notification. Call it after merging
- * an older version whose side of the partition has delivered notifications: that side may have sent an earlier level
- * after ours arrived. */
-void kap_active_alert_mark_uncertain(struct kap_active_alert *alert, const struct kap_active_alert *other);
+/* What is known about one side of a partition, for a merge. */
+struct kap_merged_side {
+    /* Its version of the row, or NULL if that has no active alert. */
+    const struct kap_active_alert *alert;
+    /* It has sent a notification for the row since both versions were equal. */
+    bool has_sent;
+};
+
+/* Merges the notification log, the timestamps and the escalations of two versions of a row that have both changed
+ * (merge.c). `alert` is the version with the later event, and `has_sent` belongs to it. */
+void kap_active_alert_merge(struct kap_active_alert *alert, bool has_sent, struct kap_merged_side other);
+/* Takes the notification log and the escalations of `other`, which is the only version that has changed. */
+void kap_active_alert_follow(struct kap_active_alert *alert, const struct kap_active_alert *other);
 
 #endif

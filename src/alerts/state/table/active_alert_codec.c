@@ -51,24 +51,30 @@ static const struct kap_sym *get_name(struct kap_reader *r)
 /* Positions in the upper half of the flags of an entry. */
 enum { ANNOUNCED_SHIFT = 32, HAS_THREAD_SHIFT = 48, RESULT_DELAY_SHIFT = 49 };
 
-static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_buf *out)
+/* The lower 27 bits have the meaning of release 0.7.0, whose members read them during a rolling upgrade. */
+static void encode_nflog_entry(const struct kap_active_alert *alert, const struct kap_nflog_entry *entry,
+                               struct kap_buf *out)
 {
     struct bits b = { 0 };
-    add_bits(&b, entry->level, 2);
+    add_bits(&b, kap_nflog_get_level(entry), 2);
     add_bits(&b, entry->confirmed_level, 2);
     add_bits(&b, entry->result, 3);
     add_bits(&b, entry->listed_result, 3);
-    const bool flags[] = { entry->is_open, entry->is_out_of_date, entry->is_uncertain, entry->is_from_reconcile,
-                           entry->is_to_former_address };
-    for (size_t i = 0; i < KAP_COUNT(flags); i++)
-        add_bits(&b, flags[i], 1);
+    add_bits(&b, kap_nflog_is_open(entry), 1);
+    add_bits(&b, kap_nflog_get_level(entry) != alert->level || (!entry->is_skipped && !entry->queued_ns), 1);
+    add_bits(&b, kap_nflog_is_uncertain(entry), 1);
+    add_bits(&b, entry->cause != KAP_CAUSE_NEW_EVENT, 1);
+    add_bits(&b, entry->cause == KAP_CAUSE_FORMER_DESTINATION, 1);
     add_bits(&b, entry->possible_levels, 4);
-    add_bits(&b, entry->is_acknowledged, 1);
-    add_bits(&b, entry->was_acknowledged, 1);
+    add_bits(&b, entry->incident == KAP_INCIDENT_ACKNOWLEDGED, 1);
+    add_bits(&b, entry->incident != KAP_INCIDENT_PAGING, 1);
     add_bits(&b, entry->is_unanswered, 1);
     add_bits(&b, entry->nunanswered, 3);
-    add_bits(&b, entry->is_undeliverable, 1);
-    add_bits(&b, entry->was_picked_up, 1);
+    add_bits(&b, entry->miss, 2);
+    add_bits(&b, 1, 1); /* The following bits are valid. */
+    add_bits(&b, entry->requested_level, 2);
+    add_bits(&b, entry->is_skipped, 1);
+    add_bits(&b, entry->is_due_again, 1);
     add_sym(out, entry->handler);
     kap_add_le64(out, entry->destination.address);
     add_sym(out, entry->destination.options);
@@ -83,6 +89,21 @@ static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_b
         add_time(out, entry->listed_result_ns);
 }
 
+/* Completes an entry of an earlier release. That has recorded a level as soon as it was queued or skipped, which is in
+ * `skipped_level` here, and has marked the entries that were behind. */
+static struct kap_nflog_entry convert_nflog_entry(struct kap_nflog_entry old, enum kap_level row_level, bool is_open,
+                                                  bool is_behind)
+{
+    const enum kap_level level = old.skipped_level;
+    const bool is_pending = kap_nflog_is_pending(&old), is_refused = old.result == KAP_RESULT_REFUSED;
+    old.requested_level = is_refused ? row_level : level;
+    if (!is_pending && level != KAP_LEVEL_OK && is_open != (old.confirmed_level != KAP_LEVEL_OK))
+        old.confirmed_level = is_open ? level : KAP_LEVEL_OK;
+    old.is_skipped = !is_pending && !is_refused && !old.is_due_again &&
+                     (kap_nflog_get_known_levels(&old) != 1U << level || (!old.queued_ns && !is_behind));
+    return old;
+}
+
 static void decode_nflog_entry(struct kap_active_alert *alert, struct kap_reader *r)
 {
     const struct kap_sym *handler = get_name(r);
@@ -92,28 +113,34 @@ static void decode_nflog_entry(struct kap_active_alert *alert, struct kap_reader
     stored.announced_by = (uint16_t)(v >> ANNOUNCED_SHIFT);
     stored.result_delay = (uint16_t)(v >> RESULT_DELAY_SHIFT);
     stored.thread = v >> HAS_THREAD_SHIFT & 1 ? kap_get_u64(r, "thread") : 0;
-    stored.level = take_level(&v);
+    stored.skipped_level = take_level(&v);
     stored.confirmed_level = take_level(&v);
     stored.result = take_result(&v);
     stored.listed_result = take_result(&v);
-    stored.is_open = take_bits(&v, 1);
-    stored.is_out_of_date = take_bits(&v, 1);
-    stored.is_uncertain = take_bits(&v, 1);
-    stored.is_from_reconcile = take_bits(&v, 1);
-    stored.is_to_former_address = take_bits(&v, 1);
+    const bool is_open = take_bits(&v, 1), is_behind = take_bits(&v, 1);
+    stored.is_due_again = take_bits(&v, 1);
+    const unsigned cause = take_bits(&v, 2);
+    stored.cause = cause & 2 ? KAP_CAUSE_FORMER_DESTINATION : cause ? KAP_CAUSE_RECONCILE : KAP_CAUSE_NEW_EVENT;
     stored.possible_levels = take_bits(&v, 4) & 0xf;
-    stored.is_acknowledged = take_bits(&v, 1);
-    stored.was_acknowledged = take_bits(&v, 1);
+    const unsigned incident = take_bits(&v, 2);
+    stored.incident = incident & 1 ? KAP_INCIDENT_ACKNOWLEDGED : incident ? KAP_INCIDENT_STALE : KAP_INCIDENT_PAGING;
     stored.is_unanswered = take_bits(&v, 1);
     stored.nunanswered = take_bits(&v, 3) & 7;
-    stored.is_undeliverable = take_bits(&v, 1);
-    stored.was_picked_up = take_bits(&v, 1);
+    const unsigned miss = take_bits(&v, 2);
+    stored.miss = (enum kap_miss)KAP_MIN(miss, (unsigned)KAP_MISS_NO_KEY);
     stored.queued_ns = get_wall_time(r);
-    v = kap_get_le64(r, "number");
-    stored.tag = (uint32_t)(v >> 32);
-    stored.handler_version = (uint32_t)v;
+    const uint64_t hashes = kap_get_le64(r, "number");
+    stored.tag = (uint32_t)(hashes >> 32);
+    stored.handler_version = (uint32_t)hashes;
     stored.listed_result_ns = stored.listed_result ? get_wall_time(r) : 0;
-    kap_nflog_load(kap_nflog_add(alert, handler, stored.destination), &stored);
+    if (take_bits(&v, 1)) {
+        stored.requested_level = take_level(&v);
+        stored.is_skipped = take_bits(&v, 1);
+        stored.is_due_again = take_bits(&v, 1);
+    } else {
+        stored = convert_nflog_entry(stored, alert->level, is_open, is_behind);
+    }
+    kap_nflog_copy(kap_nflog_add(alert, handler, stored.destination), &stored);
 }
 
 static void encode_escalation(const struct kap_escalation *e, struct kap_buf *out)
@@ -193,7 +220,7 @@ void kap_decisions_encode(const struct kap_active_alert *alert, struct kap_buf *
         kap_add_u64(out, alert->storm_key);
     kap_add_u64(out, alert->nflog_count);
     for (size_t i = 0; i < alert->nflog_count; i++)
-        encode_nflog_entry(&alert->nflog[i], out);
+        encode_nflog_entry(alert, &alert->nflog[i], out);
     kap_add_u64(out, alert->nescalations);
     for (size_t i = 0; i < alert->nescalations; i++)
         encode_escalation(&alert->escalations[i], out);

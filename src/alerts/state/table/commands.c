@@ -154,7 +154,7 @@ static void copy_row(struct kap_topics *ts, const struct kap_active_alert *from,
         copy->assumed_level = copy->level;
     }
     if (st && (is_of_run(ts, t, st, who->run) || (st->active_alert && st->active_alert->level != KAP_LEVEL_OK))) {
-        kap_active_alert_merge(kap_row_ensure_active_alert(ts, t, st, who->rule), copy, copy);
+        kap_active_alert_follow(kap_row_ensure_active_alert(ts, t, st, who->rule), copy);
         kap_active_alert_free(copy);
     } else {
         struct kap_event *ev = kap_row_decode_event(from, kap_state_get_event(ts, from->topic, from->state));
@@ -542,8 +542,11 @@ static void execute_replayed(struct kap_topics *ts, struct kap_reader *r, struct
         if (entry->result != KAP_RESULT_REFUSED || entry->tag != tag ||
             !kap_str_eq(kap_sym_str(entry->handler), handler))
             continue;
-        kap_nflog_note_accepted(entry, level, o->level, kap_clock_wall(ts->opts.clock));
-        kap_nflog_compare_level(entry, o->level);
+        const struct kap_notification_result n = {
+            .tag = entry->tag, .level = level, .result = KAP_RESULT_SENT, .wall_ns = kap_clock_wall(ts->opts.clock)
+        };
+        (void)kap_nflog_note_listed_result(entry, &n, o->level);
+        kap_nflog_note_result(entry, &n);
         kap_effects_add_change(ts, effects, o);
         kap_row_set_timer(ts, o, 0);
     }
@@ -643,9 +646,9 @@ static void execute_arrived_late(struct kap_topics *ts, struct kap_reader *r, st
     const enum kap_level level = (enum kap_level)(kap_get_u64(r, "level") & 3);
     for (size_t i = 0; o && !r->bad && i < o->nflog_count; i++) {
         struct kap_nflog_entry *entry = &o->nflog[i];
-        if (entry->level == level || !kap_str_eq(kap_sym_str(entry->handler), handler))
+        if (kap_nflog_get_expected_level(entry) == level || !kap_str_eq(kap_sym_str(entry->handler), handler))
             continue;
-        kap_nflog_note_late_arrival(entry, level);
+        kap_nflog_note_possible_levels(entry, 1U << level);
         kap_effects_add_change(ts, effects, o);
         if (!kap_nflog_is_pending(entry))
             kap_row_set_timer(ts, o, 0);

@@ -21,6 +21,12 @@ static bool has_account_wide_keys(const struct kap_topics *ts, const struct kap_
     return type && type->has_account_wide_keys;
 }
 
+/* Returns whether the entry's incident may be open, or its recovery is still on its way. */
+static bool may_use_key(const struct kap_nflog_entry *r)
+{
+    return kap_nflog_get_open_levels(r) || kap_nflog_is_pending(r);
+}
+
 /* A search among the entries of an event ID whose incidents may be open. */
 struct search {
     const struct kap_topics *ts;
@@ -37,7 +43,7 @@ static void search_row(struct search *s, const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_nflog_entry *r = &o->nflog[i];
-        if (r == s->own || !kap_nflog_may_be_open(r) || kap_nflog_is_grouped(o, r))
+        if (r == s->own || !may_use_key(r) || kap_nflog_is_grouped(o, r))
             continue;
         const struct kap_sym *definition = get_definition(o, r);
         const struct kap_incident_key key = kap_nflog_get_key(r);
@@ -69,8 +75,8 @@ static uint32_t make_suffix(struct kap_str topic, const struct kap_handler *h)
 void kap_incident_key_choose(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_nflog_entry *r,
                              const struct kap_handler *h)
 {
-    if (!h || !h->type->has_account_wide_keys || o->level == KAP_LEVEL_OK || kap_nflog_get_key(r).suffix ||
-        kap_nflog_may_be_open(r))
+    if (!h || !h->type->has_account_wide_keys || kap_handler_has_groups(h) || o->level == KAP_LEVEL_OK ||
+        kap_nflog_get_key(r).suffix || may_use_key(r))
         return;
     struct search s = { .ts = ts, .own = r, .definition = get_definition(o, r) };
     search_row(&s, o);

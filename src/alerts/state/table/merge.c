@@ -4,45 +4,8 @@
 #include "alerts/state/table/active_alert.h"
 
 #include "alerts/notify/destination.h"
-#include "alerts/state/grouping/groups.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
-
-/* Returns the bits of all levels that may have reached the entry's destination, including that of a pending
- * notification. */
-static unsigned get_possible_levels(const struct kap_nflog_entry *entry)
-{
-    return entry->possible_levels | (kap_nflog_is_pending(entry) ? 1U << entry->level : 0);
-}
-
-/* Returns whether the destination ends up with their notification, if both sides have queued different ones. */
-static bool is_theirs_last(const struct kap_nflog_entry *ours, const struct kap_nflog_entry *theirs)
-{
-    /* Both sides have queued the same level independently, for example when a silence ended, and our notification has
-     * arrived. */
-    if (ours->level == theirs->level && ours->confirmed_level == ours->level && !kap_nflog_is_pending(ours) &&
-        kap_nflog_is_pending(theirs))
-        return false;
-    /* The other side of the partition has queued an outdated level. The merge drops that notification if it is unsent,
-     * and otherwise our pending one follows it. A pinned destination becomes uncertain instead, and is sent the present
-     * level. */
-    if (ours->level != theirs->level && !ours->destination.options && !ours->is_out_of_date &&
-        (theirs->result != KAP_RESULT_SENT || kap_nflog_is_pending(ours)))
-        return false;
-    return theirs->queued_ns > ours->queued_ns;
-}
-
-/* Records that a pinned or grouped destination may have whatever either side has sent or tried, since their order is
- * unknown. */
-static void unite_results(struct kap_nflog_entry *entry, const struct kap_nflog_entry *ours,
-                          const struct kap_nflog_entry *theirs)
-{
-    kap_nflog_note_possible_levels(entry, get_possible_levels(ours) | get_possible_levels(theirs));
-    if (ours->is_open != theirs->is_open || (ours->is_open && ours->level != theirs->level))
-        kap_nflog_note_unknown_level(entry);
-    if (ours->is_acknowledged != theirs->is_acknowledged || ours->was_acknowledged != theirs->was_acknowledged)
-        kap_nflog_note_unknown_acknowledgement(entry);
-}
 
 /* Keeps a key with a suffix that either side has chosen, and records whether the other one has used the plain key. */
 static void unite_keys(struct kap_nflog_entry *entry, const struct kap_nflog_entry *ours,
@@ -51,76 +14,65 @@ static void unite_keys(struct kap_nflog_entry *entry, const struct kap_nflog_ent
     const struct kap_nflog_entry *other = kap_nflog_get_key(ours).suffix ? theirs : ours;
     const struct kap_incident_key other_key = kap_nflog_get_key(other);
     struct kap_incident_key key = kap_nflog_get_key(other == ours ? theirs : ours);
-    key.has_plain_too |= other_key.suffix ? other_key.has_plain_too : kap_nflog_may_be_open(other);
+    key.has_plain_too |= other_key.suffix ? other_key.has_plain_too
+                                          : kap_nflog_get_open_levels(other) || kap_nflog_is_pending(other);
     if (key.suffix)
         kap_nflog_set_key(entry, key);
 }
 
-/* Merges the other version's entry into the notification log. With `prefer_theirs`, only the other version has changed,
- * and its entry wins. With `both_changed`, the later notification wins, and a pinned destination becomes uncertain if
- * the two sides have sent it different things. */
-static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_nflog_entry *theirs, bool prefer_theirs,
-                              bool both_changed)
+/* One side's entry for a destination. It is empty if that side has none. */
+struct side {
+    struct kap_nflog_entry entry;
+    bool has_sent;
+};
+
+/* Returns whether the request of `a` counts as the latest. What a side has only queued cannot have overtaken what the
+ * other has sent. If both have the same request, the one with its result counts. */
+static bool is_later(const struct side *a, const struct side *b)
 {
-    struct kap_nflog_entry *entry = kap_nflog_find(alert, theirs->handler, theirs->destination.address);
-    const bool is_new = !entry;
-    if (is_new)
-        entry = kap_nflog_add(alert, theirs->handler, theirs->destination);
-    const struct kap_nflog_entry ours = *entry;
-    const bool is_same = !is_new && ours.tag == theirs->tag && ours.level == theirs->level;
-    /* If both entries describe the same notification, the one that has its result is kept. */
-    if (is_same ? kap_nflog_is_pending(&ours) && !kap_nflog_is_pending(theirs) && theirs->result != KAP_RESULT_NONE
-                : is_new || prefer_theirs || (both_changed && is_theirs_last(&ours, theirs)))
-        kap_nflog_load(entry, theirs);
-    if (both_changed)
-        unite_keys(entry, &ours, theirs);
-    const bool is_grouped = kap_nflog_is_grouped(alert, entry);
-    /* The destination is not pinned. The replicated log usually sends it the newest event again if that is needed.
-     * Otherwise reconciling does, if the other side has left it with another level. That includes an alert that has
-     * begun and ended in a silence on this side. If this side has no entry any more, it has sent the recovery. */
-    if (!entry->destination.options) {
-        const enum kap_level level = alert->state->level;
-        const bool may_be_due = both_changed && (level != KAP_LEVEL_OK || !is_new);
-        if ((may_be_due && entry->level != level && entry->result == KAP_RESULT_SENT) ||
-            (entry->level != alert->level && (ours.is_out_of_date || theirs->is_out_of_date)))
-            kap_nflog_note_missed_event(entry);
-        /* A refusal has changed nothing there, so the destination may have what either side has sent. */
-        if (both_changed && !is_new && entry->result == KAP_RESULT_REFUSED && theirs->result == KAP_RESULT_SENT)
-            kap_nflog_note_possible_levels(entry, 1U << theirs->confirmed_level);
-        /* One side's message with this recovery may resolve the group after the other's has listed a further alert.
-         * With news, the row causes another message if the group has open alerts. */
-        if (is_grouped && both_changed && !is_new && alert->level == KAP_LEVEL_OK && entry->queued_ns)
-            kap_nflog_note_missed_event(entry);
-        /* The log repeats only events, and not what reconciling has sent. */
-        if (!is_grouped && (ours.is_from_reconcile || theirs->is_from_reconcile) && ours.possible_levels &&
-            theirs->possible_levels)
-            kap_nflog_note_possible_levels(entry, ours.possible_levels | theirs->possible_levels);
-        if (!is_grouped)
-            return;
-    }
-    if (both_changed && !is_new && ours.queued_ns && theirs->queued_ns)
-        unite_results(entry, &ours, theirs);
-    if (entry->level != alert->level)
-        kap_nflog_note_missed_event(entry);
+    if (a->entry.tag == b->entry.tag && kap_nflog_is_pending(&a->entry) != kap_nflog_is_pending(&b->entry))
+        return kap_nflog_is_pending(&a->entry) ? b->entry.result == KAP_RESULT_NONE
+                                               : a->entry.result != KAP_RESULT_NONE;
+    const struct side *newer = a->entry.queued_ns > b->entry.queued_ns ? a : b, *older = newer == a ? b : a;
+    const bool was_overtaken = older->has_sent && older->entry.queued_ns && !newer->has_sent &&
+                               newer->entry.result != KAP_RESULT_SENT;
+    return (was_overtaken ? older : newer) == a;
 }
 
-/* Resets a contact's pending page that belongs to an earlier episode of the alert. The side that was cut off continued
- * to escalate that episode after it had ended, but could send nothing. These people must not be paged for the present
- * episode before their turn. They do get its recovery, as the old page may have arrived after all. */
-static void reset_stale_page(struct kap_nflog_entry *entry)
+/* Returns the bits of the levels that the side may have left at the destination. What a side knew before the partition
+ * is outdated by the results of the other, unless it has sent something itself. */
+static unsigned get_left_levels(const struct side *s)
 {
-    if (kap_is_contact(kap_sym_str(entry->handler)) && kap_nflog_is_pending(entry) &&
-        entry->confirmed_level == KAP_LEVEL_OK)
-        kap_nflog_note_stale_page(entry);
+    return s->has_sent ? kap_nflog_get_known_levels(&s->entry) : s->entry.possible_levels;
 }
 
-/* Records that an incident from an earlier episode may be closed, or that its group has listed the recovery. The side
- * that has seen that episode end keeps no record of its recovery. */
-static void doubt_earlier_incident(const struct kap_active_alert *alert, struct kap_nflog_entry *entry)
+/* The destination may have what either side has left there, since the order of arrivals is unknown. */
+static void merge_entry(struct kap_nflog_entry *entry, struct side ours, struct side theirs)
 {
-    if (entry->is_open && (entry->destination.options || kap_nflog_is_grouped(alert, entry)) &&
-        !kap_is_contact(kap_sym_str(entry->handler)) && entry->queued_ns < alert->timestamps.began_ns)
-        kap_nflog_note_unknown_level(entry);
+    const bool is_theirs_later = is_later(&theirs, &ours);
+    const struct side *later = is_theirs_later ? &theirs : &ours, *earlier = is_theirs_later ? &ours : &theirs;
+    const struct kap_nflog_entry *other = &earlier->entry;
+    kap_nflog_copy(entry, &later->entry);
+    kap_nflog_note_possible_levels(entry, get_left_levels(earlier));
+    if (kap_nflog_is_pending(other) && (earlier->has_sent || kap_nflog_is_pending(entry)))
+        kap_nflog_note_possible_levels(entry, 1U << other->requested_level);
+    /* An acknowledgement counts from its request, which the merge may drop, and which one side may have undone. */
+    const bool may_be_undone = entry->incident == KAP_INCIDENT_ACKNOWLEDGED && (ours.has_sent || theirs.has_sent) &&
+                               !kap_is_contact(kap_sym_str(entry->handler));
+    if (entry->destination.options && other->queued_ns && (other->incident != entry->incident || may_be_undone))
+        kap_nflog_doubt_acknowledgement(entry);
+    unite_keys(entry, &ours.entry, &theirs.entry);
+}
+
+/* Returns the side's entry for the destination of `like`. A side that has sent something and has no entry for a handler
+ * may have sent it the recovery. A person without an entry was not paged. */
+static struct side find_side(struct kap_merged_side s, const struct kap_nflog_entry *like)
+{
+    const struct kap_nflog_entry *entry = s.alert ? kap_nflog_find(s.alert, like->handler, like->destination.address)
+                                                  : NULL;
+    if (entry)
+        return (struct side){ *entry, s.has_sent };
+    return (struct side){ .has_sent = s.has_sent && !kap_is_contact(kap_sym_str(like->handler)) };
 }
 
 /* Returns whether escalation `a` is ahead of `b`: in a later round, at a later step, or begun earlier. */
@@ -178,36 +130,55 @@ static bool align_converted_contact(struct kap_active_alert *alert, const struct
     return true;
 }
 
-void kap_active_alert_merge(struct kap_active_alert *alert, const struct kap_active_alert *other,
-                            const struct kap_active_alert *trusted)
+static bool is_same_episode(const struct kap_active_alert *a, const struct kap_active_alert *b)
 {
-    if (trusted == alert)
-        return;
-    const bool is_other_episode = alert->level != KAP_LEVEL_OK && alert->open_ns != other->open_ns;
-    const size_t nown = alert->nflog_count;
-    for (size_t i = 0; i < other->nflog_count; i++)
-        if (align_converted_contact(alert, &other->nflog[i]))
-            merge_nflog_entry(alert, &other->nflog[i], trusted == other, !trusted);
-    for (size_t i = nown; i < alert->nflog_count && is_other_episode; i++)
-        reset_stale_page(&alert->nflog[i]);
-    for (size_t i = 0; i < alert->nflog_count && is_other_episode && !trusted; i++)
-        doubt_earlier_incident(alert, &alert->nflog[i]);
-    if (alert->level == KAP_LEVEL_OK || other->level == KAP_LEVEL_OK || alert->open_ns != other->open_ns)
+    return b && a->level != KAP_LEVEL_OK && b->level != KAP_LEVEL_OK && a->open_ns == b->open_ns;
+}
+
+static void merge_episode(struct kap_active_alert *alert, const struct kap_active_alert *other)
+{
+    if (!is_same_episode(alert, other))
         return;
     merge_timestamps(&alert->timestamps, &other->timestamps, alert->level_ns == other->level_ns);
     for (size_t i = 0; i < other->nescalations; i++)
         merge_escalation(alert, &other->escalations[i]);
 }
 
-void kap_active_alert_mark_uncertain(struct kap_active_alert *alert, const struct kap_active_alert *other)
+/* Adds an empty entry for each destination that only the other version has. */
+static void add_missing_entries(struct kap_active_alert *alert, const struct kap_active_alert *other)
 {
-    for (size_t i = 0; i < other->nflog_count; i++) {
+    for (size_t i = 0; other && i < other->nflog_count; i++) {
         const struct kap_nflog_entry *theirs = &other->nflog[i];
-        struct kap_nflog_entry *entry = kap_nflog_find(alert, theirs->handler, theirs->destination.address);
-        if (!entry || !(entry->destination.options || kap_nflog_is_grouped(alert, entry)) ||
-            !kap_nflog_is_pending(theirs) || theirs->confirmed_level == entry->level)
-            continue;
-        kap_nflog_note_unknown_level(entry);
-        kap_nflog_note_possible_levels(entry, get_possible_levels(theirs));
+        if (align_converted_contact(alert, theirs) &&
+            !kap_nflog_find(alert, theirs->handler, theirs->destination.address))
+            (void)kap_nflog_add(alert, theirs->handler, theirs->destination);
     }
+}
+
+/* A side that was cut off continued to escalate an episode after it had ended. These people must not be paged for the
+ * present episode before their turn. They do get its recovery, as the old page may have arrived after all. */
+void kap_active_alert_merge(struct kap_active_alert *alert, bool has_sent, struct kap_merged_side other)
+{
+    const size_t nown = alert->nflog_count;
+    add_missing_entries(alert, other.alert);
+    for (size_t i = 0; i < alert->nflog_count; i++) {
+        struct kap_nflog_entry *entry = &alert->nflog[i];
+        merge_entry(entry, find_side((struct kap_merged_side){ i < nown ? alert : NULL, has_sent }, entry),
+                    find_side(other, entry));
+        if (i >= nown && kap_is_contact(kap_sym_str(entry->handler)) && alert->level != KAP_LEVEL_OK &&
+            !is_same_episode(alert, other.alert))
+            kap_nflog_note_lost_request(entry);
+    }
+    merge_episode(alert, other.alert);
+}
+
+void kap_active_alert_follow(struct kap_active_alert *alert, const struct kap_active_alert *other)
+{
+    add_missing_entries(alert, other);
+    for (struct kap_nflog_entry *entry = alert->nflog; entry && entry < alert->nflog + alert->nflog_count; entry++) {
+        const struct kap_nflog_entry *theirs = kap_nflog_find(other, entry->handler, entry->destination.address);
+        if (theirs && !(theirs->tag == entry->tag && kap_nflog_is_pending(theirs) && entry->result))
+            kap_nflog_copy(entry, theirs);
+    }
+    merge_episode(alert, other);
 }

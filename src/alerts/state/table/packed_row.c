@@ -302,26 +302,9 @@ static void doubt_their_acknowledgements(const struct kap_active_alert *ours, st
     for (size_t i = 0; theirs && i < theirs->nflog_count; i++) {
         struct kap_nflog_entry *r = &theirs->nflog[i];
         const struct kap_nflog_entry *own = ours ? kap_nflog_find(ours, r->handler, r->destination.address) : NULL;
-        if (r->is_acknowledged && !(own && own->is_acknowledged))
-            kap_nflog_note_unknown_acknowledgement(r);
+        if (r->incident == KAP_INCIDENT_ACKNOWLEDGED && !(own && own->incident == KAP_INCIDENT_ACKNOWLEDGED))
+            kap_nflog_doubt_acknowledgement(r);
     }
-}
-
-/* Turns the confirmed levels of a side that has sent something during the partition into possible ones, which the merge
- * unites. Those of a side that has sent nothing are outdated by any result of the other. `o` may be NULL. */
-static void doubt_order_of_arrivals(struct kap_active_alert *o)
-{
-    for (size_t i = 0; o && i < o->nflog_count; i++)
-        kap_nflog_note_possible_levels(&o->nflog[i], 0);
-}
-
-/* Makes sure that a destination which has missed events here is sent the present level, even if it has had that from
- * this side. The other side may have sent it a recovery since, and has no entry for it then. */
-static void doubt_missed_events(struct kap_active_alert *ours)
-{
-    for (size_t i = 0; ours && i < ours->nflog_count; i++)
-        if (ours->nflog[i].is_out_of_date && ours->nflog[i].is_open)
-            kap_nflog_note_unknown_level(&ours->nflog[i]);
 }
 
 /* Merges the loaded row with this side's state `st`. The version with the later event becomes the row, and the other
@@ -334,12 +317,16 @@ static void merge_with_state(struct loading *l, struct kap_state *st, struct kap
         st = kap_alert_table_put_row(ts, l->t, l->ev, KAP_STEAL(l->alert), l->parts.sent_level);
         l->alert = ours;
     }
-    if (!l->alert || (how.is_newer && !how.both_changed))
+    if ((!l->alert && !st->active_alert) || (how.is_newer && !how.both_changed))
         return;
-    struct kap_active_alert *o = kap_row_ensure_active_alert(ts, l->t, st, l->alert->rule);
-    kap_active_alert_merge(o, l->alert, how.both_changed ? NULL : l->alert);
-    if (how.both_changed && how.has_delivered && !how.is_newer)
-        kap_active_alert_mark_uncertain(o, l->alert);
+    struct kap_active_alert *o = l->alert ? kap_row_ensure_active_alert(ts, l->t, st, l->alert->rule)
+                                          : st->active_alert;
+    if (how.both_changed)
+        kap_active_alert_merge(
+            o, how.is_newer ? how.have_they_sent : how.have_we_sent,
+            (struct kap_merged_side){ l->alert, how.is_newer ? how.have_we_sent : how.have_they_sent });
+    else if (l->alert)
+        kap_active_alert_follow(o, l->alert);
     kap_row_note_change(ts, o);
 }
 
@@ -357,18 +344,12 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
         return false;
     struct kap_state *st = kap_state_find(l.t, row.id);
     doubt_their_acknowledgements(st ? st->active_alert : NULL, l.alert);
-    if (st && how.has_delivered)
-        doubt_missed_events(st->active_alert);
-    if (st && how.have_we_sent)
-        doubt_order_of_arrivals(st->active_alert);
-    if (st && how.have_they_sent)
-        doubt_order_of_arrivals(l.alert);
     if (st && l.parts.is_complete)
         merge_with_state(&l, st, how);
     else if (!st || how.is_newer)
         replace_row(&l, wall_ns);
-    if (how.has_delivered)
-        kap_groups_note_merge(ts, kap_state_find(l.t, row.id)->active_alert);
+    if (how.have_they_sent)
+        kap_groups_note_merge(ts, kap_state_find(l.t, row.id)->active_alert, how.have_we_sent);
     ts->table.inherited_until_ns = wall_ns;
     ts->table.heartbeats_check_ns = 0; /* The row may be a ping, which has to end its alert before that is sent. */
     finish_loading(&l, wall_ns);

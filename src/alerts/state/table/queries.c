@@ -177,8 +177,9 @@ enum kap_level kap_topics_get_row_level(struct kap_topics *ts, struct kap_row_na
 static bool was_sent(const struct kap_active_alert *o, const void *options)
 {
     for (size_t i = 0; i < o->nflog_count; i++) {
-        const struct kap_handler *h = o->nflog[i].is_open ? kap_topic_find_handler(o->topic, o->nflog[i].handler)
-                                                          : NULL;
+        const struct kap_handler *h = kap_nflog_is_open(&o->nflog[i])
+                                          ? kap_topic_find_handler(o->topic, o->nflog[i].handler)
+                                          : NULL;
         if (h && h->options == options)
             return true;
     }
@@ -320,7 +321,7 @@ static bool has_refused(struct kap_topics *ts, const struct kap_active_alert *o,
     const struct kap_str id = kap_sym_str(r->handler);
     /* The refusal lasts while a reminder tries again, or its problem would end and return with each one. */
     const enum kap_send_result result = kap_nflog_is_pending(r) ? r->listed_result : r->result;
-    const bool is_refused = r->is_unanswered ? r->is_undeliverable
+    const bool is_refused = r->is_unanswered ? r->miss == KAP_MISS_UNDELIVERABLE
                                              : result == KAP_RESULT_REFUSED && r->confirmed_level != o->level;
     if (!is_refused)
         return false;

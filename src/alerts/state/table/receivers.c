@@ -17,7 +17,7 @@
  * that was not answered may be repeated after a failover. */
 static bool was_sent(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
 {
-    return r->is_open || r->result == KAP_RESULT_REFUSED || (o->level == KAP_LEVEL_OK && r->queued_ns);
+    return kap_nflog_is_open(r) || r->result == KAP_RESULT_REFUSED || (o->level == KAP_LEVEL_OK && r->queued_ns);
 }
 
 struct kap_nflog_entry *kap_nflog_find_latest(const struct kap_active_alert *o, struct kap_str handler)
@@ -195,7 +195,7 @@ static unsigned find_evidence(struct kap_topics *ts, struct kap_row_name row, st
             const struct kap_nflog_entry *r = &other->nflog[i];
             if (!kap_str_eq(kap_sym_str(r->handler), contact) && !kap_nflog_is_of_contact(r, key))
                 continue;
-            if (kap_nflog_was_in_message(r, made_ns) && r->level >= other->level)
+            if (kap_nflog_was_in_message(r, made_ns) && kap_nflog_get_level(r) >= other->level)
                 ret |= kap_nflog_is_pending(r) ? WAS_QUEUED_BEFORE : WAS_IN_MESSAGE;
             if (r->confirmed_level != KAP_LEVEL_OK || r->is_unanswered)
                 ret |= WAS_IN_ANY_MESSAGE;

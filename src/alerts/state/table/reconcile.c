@@ -63,14 +63,18 @@ void kap_row_cancel_timer(struct kap_topics *ts, struct kap_active_alert *o)
     o->is_swept = false;
 }
 
-void kap_row_set_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns)
+static void move_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns)
 {
-    o->is_swept = false;
-    if (!ts->table.is_leader || at_ns == INT64_MAX || (o->timer_slot && o->wake_ns <= at_ns))
-        return;
     kap_row_cancel_timer(ts, o);
     o->wake_ns = at_ns;
     kap_heap_push(&ts->table.timers, o);
+}
+
+void kap_row_set_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns)
+{
+    o->is_swept = false;
+    if (ts->table.is_leader && at_ns != INT64_MAX && !(o->timer_slot && o->wake_ns <= at_ns))
+        move_timer(ts, o, at_ns);
 }
 
 void kap_topic_mark_changed(struct kap_topics *ts, struct kap_topic *t)
@@ -94,6 +98,16 @@ struct kap_effect *kap_effects_add(struct kap_effects *all, int kind, struct kap
     KAP_GROW(all->v, all->cap, all->n + 1);
     all->v[all->n] = (struct kap_effect){ .kind = kind, .row = { row.topic, kap_arena_str(all->arena, row.id) } };
     return &all->v[all->n++];
+}
+
+void kap_effects_add_notification(struct kap_effects *all, struct kap_event *ev, struct kap_str id,
+                                  struct kap_handler *h)
+{
+    struct kap_effect *e = kap_effects_add(all, KAP_EFFECT_NOTIFY, (struct kap_row_name){ ev->topic, ev->id });
+    e->ev = ev;
+    e->handler = kap_arena_str(all->arena, id);
+    e->internal = h && h->type->internal ? kap_handler_ref(h) : NULL;
+    e->note = KAP_STR("");
 }
 
 void kap_effects_add_change(struct kap_topics *ts, struct kap_effects *all, struct kap_active_alert *o)
@@ -204,15 +218,18 @@ static void log_decisions(struct kap_reconcile *v)
 static void reconcile_row(struct kap_reconcile *v)
 {
     kap_row_cancel_timer(v->ts, v->alert);
+    encode_decisions(v->alert, &v->ts->table.before);
+    kap_due_detect_lost_requests(v);
     if (kap_absence_defers_row(v)) {
         kap_groups_index_open_incidents(v);
+        log_decisions(v);
         kap_row_set_timer(v->ts, v->alert, v->now_ns + KAP_S);
         return;
     }
-    encode_decisions(v->alert, &v->ts->table.before);
     kap_clock_steps_limit_row(v->alert, v->now_ns);
     if (v->alert->is_nflog_assumed)
         kap_due_assume_nflog(v);
+    kap_acknowledgement_prepare(v);
     kap_due_reconcile(v);
     kap_stand_ins_reconcile(v);
     kap_escalation_reconcile(v);
@@ -220,7 +237,6 @@ static void reconcile_row(struct kap_reconcile *v)
     kap_acknowledgement_reconcile(v);
     kap_announcements_reconcile(v);
     kap_no_data_reconcile(v);
-    kap_active_alert_assert_legal(v->alert);
     log_decisions(v);
     kap_tasks_reconcile(v);
     kap_row_set_timer(v->ts, v->alert, KAP_MAX(v->wake_ns, v->now_ns + 1));
@@ -330,27 +346,26 @@ struct causes {
     bool all, silences, inhibition, schedules;
 };
 
-/* Returns whether the row is open, has something due, or has ended with a refusal that may be tried again. */
+/* Returns whether the row is open, has something due, or has ended with a request that may have to be made again. */
 static bool may_have_work(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count && o->is_ended; i++)
-        if (o->nflog[i].result == KAP_RESULT_REFUSED)
+        if (o->nflog[i].result == KAP_RESULT_REFUSED || kap_nflog_is_pending(&o->nflog[i]))
             return true;
     return !o->is_ended;
 }
 
-/* Returns whether muting or unmuting the row may change what is due. */
-static bool depends_on_muting(const struct kap_active_alert *o)
+bool kap_row_is_at_rest(const struct kap_active_alert *o)
 {
-    for (size_t i = 0; i < o->nflog_count; i++)
-        if (o->nflog[i].is_out_of_date || o->nflog[i].is_uncertain || o->nflog[i].result == KAP_RESULT_REFUSED)
-            return true;
+    for (const struct kap_nflog_entry *r = o->nflog; r && r < o->nflog + o->nflog_count; r++)
+        if (!kap_nflog_has_level(r, o->level) || o->level != o->state->level || r->result == KAP_RESULT_REFUSED)
+            return false;
     const struct kap_handler *h;
     for (size_t i = 0; o->level != KAP_LEVEL_OK && (h = kap_topic_handler_at(o->topic, i)); i++)
-        if ((h->rules.repeat_ns && !kap_handler_has_groups(h)) || kap_handler_takes_acknowledgements(h) ||
-            h->rules.announces_acknowledgements)
-            return true;
-    return is_escalating(o) || o->state->sent_level != o->state->level;
+        if ((h->rules.repeat_ns && !kap_handler_has_groups(h)) || h->type->escalates ||
+            kap_handler_takes_acknowledgements(h) || h->rules.announces_acknowledgements)
+            return false;
+    return !is_escalating(o) && o->state->sent_level == o->state->level;
 }
 
 /* Scans all rows, and sets the timers of those that the causes or a changed topic affect. After a change of the
@@ -364,12 +379,12 @@ static void schedule_affected_rows(struct kap_topics *ts, struct causes c, int64
         return;
     table->scan_count++;
     for (size_t i = 0; (o = kap_table_next(&table->by_alert, &i));) {
-        const bool is_affected_by_silences = c.silences && depends_on_muting(o);
+        const bool is_affected_by_silences = c.silences && !kap_row_is_at_rest(o);
         const bool has_people = c.schedules && (o->nescalations || o->has_pinned);
         if (is_affected_by_silences ||
             (may_have_work(o) && (c.all || has_people || o->topic->reconcile_in_scan == table->scan_count)))
             kap_row_set_timer(ts, o, 0);
-        else if (c.inhibition && (o->has_category || kap_map_len(table->inhibitions) > 0) && depends_on_muting(o))
+        else if (c.inhibition && (o->has_category || kap_map_len(table->inhibitions) > 0) && !kap_row_is_at_rest(o))
             kap_row_set_timer(ts, o, wall_ns + 2 * KAP_INHIBITOR_WAIT_NS);
     }
     table->topics_changed = false;
@@ -382,7 +397,7 @@ static void on_silence_changed(void *ctx, struct kap_str topic, struct kap_str i
     struct kap_topics *ts = ctx;
     struct kap_active_alert *other, *o = kap_row_find(ts, topic, id);
     for (size_t at = 0; o && (other = kap_row_next_of_alert(ts, o, &at));)
-        if (depends_on_muting(other))
+        if (!kap_row_is_at_rest(other))
             kap_row_set_timer(ts, other, 0);
     if (o || !kap_topic_is_anonymous(topic))
         return;
@@ -406,7 +421,7 @@ static void sweep_rows(struct kap_topics *ts, int64_t wall_ns)
         table->sweep.is_complete = !o;
         if (!o || !may_have_work(o) || (o->timer_slot && o->wake_ns <= wall_ns + SWEEP_SLACK_NS))
             continue;
-        kap_row_set_timer(ts, o, wall_ns);
+        move_timer(ts, o, wall_ns);
         o->is_swept = true;
     }
 }

@@ -248,7 +248,6 @@ static bool has_pinned_entry(const struct kap_active_alert *o)
 
 void kap_row_note_change(struct kap_topics *ts, struct kap_active_alert *o)
 {
-    kap_active_alert_assert_legal(o);
     ts->table.revision++;
     kap_storm_index(ts, o, o->storm_key);
     if (!o->has_pinned && has_pinned_entry(o)) {
@@ -256,7 +255,7 @@ void kap_row_note_change(struct kap_topics *ts, struct kap_active_alert *o)
         o->has_pinned = true;
     }
     for (size_t i = 0; i < o->nflog_count && o->has_pinned; i++)
-        if (o->nflog[i].is_to_former_address && kap_nflog_is_pending(&o->nflog[i]))
+        if (o->nflog[i].cause == KAP_CAUSE_FORMER_DESTINATION && kap_nflog_is_pending(&o->nflog[i]))
             kap_alert_table_add_former(ts, &o->nflog[i], NULL);
     if (o->has_pinned && ts->table.is_leader)
         kap_due_wake_sharers(ts, o);

@@ -1,5 +1,5 @@
-/* Applies the entries of the replicated log to the alert table: events on the leader and on followers, and the results
- * of deliveries. table.h describes the functions, and table_internal.h defines the terms.
+/* Applies the entries of the replicated log to the alert table: events on the leader and on followers.
+ * table.h describes the functions, and table_internal.h defines the terms.
  *
  * The leader logs its decision about an event as a *note*, from which followers get the same row. A note consists of:
  * 1. a byte of flags (enum note_flag);
@@ -9,9 +9,8 @@
  * 5. if the row has an active alert, the leader's decisions in it (kap_decisions_encode()). */
 #include "alerts/state/table/table_internal.h"
 
-#include "alerts/notify/destination.h"
 #include "alerts/state/escalation/brief_alerts.h"
-#include "alerts/state/escalation/contacts.h"
+#include "alerts/state/escalation/stand_ins.h"
 #include "alerts/state/table/encoding.h"
 #include "alerts/state/lifecycle/evaluators.h"
 #include "base/memory/prefetch.h"
@@ -101,8 +100,9 @@ struct applied {
     struct kap_state *state;
     /* The state's `level` and `sent_level` before the event. */
     enum kap_level before, sent;
-    /* Whether the row was open before the event, and whether the event changed the row's level. */
-    bool was_open, has_changed;
+    /* The row's level before the event, and whether the event has changed it. */
+    enum kap_level row_before;
+    bool has_changed;
     /* The previous event came from another node or run. */
     bool has_new_rule;
     /* An alert with labels stays open at the same level, and only its annotations or evaluators (evaluators.h) have
@@ -119,7 +119,7 @@ static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, stru
                          level = o ? o->level : KAP_LEVEL_OK;
     struct applied a = { .before = old ? old->level : default_level,
                          .sent = old ? old->sent_level : default_level,
-                         .was_open = level };
+                         .row_before = level };
     if (!old && ev->is_quiet)
         a.sent = ev->previous;
     t->collected += !ev->is_quiet;
@@ -139,7 +139,7 @@ static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, stru
     kap_sources_apply_event(ts, o, ev, wall_ns);
     kap_no_data_note_event(ts, o, ev, o->nsources > nsources, wall_ns);
     a.has_changed = o->level != level;
-    a.is_update = has_task_evaluator && a.was_open && !a.has_changed;
+    a.is_update = has_task_evaluator && level != KAP_LEVEL_OK && !a.has_changed;
     if (a.is_update && ev->level == KAP_LEVEL_OK)
         kap_evaluators_show_remaining(ts, o, now_ns);
     a.state = o->state;
@@ -283,15 +283,49 @@ static bool is_relevant_to(const struct applied *a, const struct kap_event *ev, 
     return !a->is_update || (h->type->passes_states && ev->level != KAP_LEVEL_OK);
 }
 
+static struct kap_new_event begin_decision(struct kap_topics *ts, struct kap_event *ev, struct kap_decision *ret)
+{
+    struct kap_topic *t = lock_topic_for_event(ts, ev);
+    ret->n = ret->nin_order = 0;
+    ret->is_muted = false;
+    return (struct kap_new_event){ t, { .ts = ts, .now_ns = kap_clock_wall(ts->opts.clock), .event = ev } };
+}
+
+static void find_mutes(struct kap_new_event *e, struct kap_decision *ret)
+{
+    e->row.mutes = kap_due_get_mutes(e->row.ts, e->row.alert, e->row.event, e->row.now_ns);
+    e->row.has_cached_mutes = true;
+    ret->is_muted = e->row.mutes != 0;
+}
+
+/* Does what remains when an event has ended the row. With noRecoveries(), the next alert counts as a new one for all
+ * destinations. */
+static void end_row(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev)
+{
+    (void)kap_due_find_acknowledgement(ts, o, 0, store_past_ack, o);
+    if (kap_event_is_posted(ev))
+        kap_tasks_wake_published(ts, o);
+    for (size_t i = 0; i < o->nflog_count && ev->is_quiet; i++)
+        kap_nflog_note_skipped(&o->nflog[i], KAP_LEVEL_OK);
+}
+
+/* Returns whether the event may have made something else due. While a muted row keeps its level, it cannot. */
+static bool needs_reconciling(const struct kap_new_event *e, const struct applied *a, bool has_waiting_handler)
+{
+    const struct kap_active_alert *o = e->row.alert;
+    if ((a->row_before != KAP_LEVEL_OK && a->has_new_rule) || (a->is_update && e->row.event->level == KAP_LEVEL_OK) ||
+        (a->has_changed && o->level != KAP_LEVEL_OK && (o->sources[0].expires_ns || kap_row_needs_stand_in(o))))
+        return true;
+    return (a->has_changed || !e->row.mutes) && (has_waiting_handler || !kap_row_is_at_rest(o));
+}
+
 void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_ns, struct kap_decision *ret)
 {
     struct internals in;
-    struct kap_new_event e = { .topic = lock_topic_for_event(ts, ev),
-                               .ev = ev,
-                               .wall_ns = kap_clock_wall(ts->opts.clock) };
+    struct kap_new_event e = begin_decision(ts, ev, ret);
+    const int64_t wall_ns = e.row.now_ns;
     struct kap_state *old = find_and_prefetch(e.topic, ev->id);
-    in.n = ret->n = ret->nin_order = 0;
-    ret->is_muted = false;
+    in.n = 0;
     if (is_outdated(ts, e.topic, old, ev)) {
         e.topic->collected += !ev->is_quiet;
         if (ret->note)
@@ -300,63 +334,59 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
         return;
     }
     if (old && old->active_alert && old->active_alert->is_nflog_assumed)
-        create_assumed_nflog(ts, old->active_alert, e.wall_ns);
+        create_assumed_nflog(ts, old->active_alert, wall_ns);
     if (old && old->active_alert)
-        kap_brief_alerts_decide_pages(ts, old->active_alert, ev, e.wall_ns);
+        kap_brief_alerts_decide_pages(ts, old->active_alert, ev, wall_ns);
     ev->rule = kap_alert_table_get_rule(e.topic, ev);
-    const struct applied a = set_state(ts, e.topic, old, ev, e.wall_ns, now_ns);
-    e.alert = a.state->active_alert;
-    e.was_open = a.was_open;
-    e.has_changed = a.has_changed;
-    e.mutes = kap_due_get_mutes(ts, e.alert, ev, e.wall_ns);
-    ret->is_muted = e.mutes != 0;
+    const struct applied a = set_state(ts, e.topic, old, ev, wall_ns, now_ns);
+    struct kap_active_alert *o = e.row.alert = a.state->active_alert;
+    e.level_before = a.row_before;
+    find_mutes(&e, ret);
     set_previous(&a, ev, ret->is_muted);
     struct kap_handler *h;
-    for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
-        if (is_relevant_to(&a, ev, h) && kap_due_decide_event(ts, &e, h))
+    bool has_waiting_handler = false;
+    for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++) {
+        const enum kap_request request = is_relevant_to(&a, ev, h) ? kap_due_decide_event(&e, h) : KAP_REQUEST_NONE;
+        has_waiting_handler |= request == KAP_REQUEST_WAIT;
+        if (request == KAP_REQUEST_SEND)
             add_handler(ret, &in, h);
-    if (e.alert && a.has_changed && e.alert->level == KAP_LEVEL_OK)
-        (void)kap_due_find_acknowledgement(ts, e.alert, 0, store_past_ack, e.alert);
-    if (e.alert && a.has_changed && e.alert->level == KAP_LEVEL_OK && kap_event_is_posted(ev))
-        kap_tasks_wake_published(ts, e.alert);
-    if (e.alert)
-        kap_due_finish_event(&e);
-    if (e.alert && (e.needs_reconcile || (a.was_open && a.has_new_rule) || (a.is_update && ev->level == KAP_LEVEL_OK)))
-        kap_row_set_timer(ts, e.alert, 0);
+    }
+    kap_reconcile_done(&e.row);
+    if (o && a.has_changed && o->level == KAP_LEVEL_OK)
+        end_row(ts, o, ev);
+    if (o && needs_reconciling(&e, &a, has_waiting_handler))
+        kap_row_set_timer(ts, o, 0);
     if (ev->is_forced)
         a.state->end_count = (uint16_t)++ts->table.end_count;
     if (ret->note) {
         add_head(ret->note, (ret->is_muted ? IS_MUTED : 0) | (ev->is_forced ? IS_ENDED_BY_TABLE : 0), ev, a.state);
         add_sym(ret->note, ev->rule);
-        add_time(ret->note, e.wall_ns);
+        add_time(ret->note, wall_ns);
         add_decisions(ret->note, &in, a.state);
     }
-    finish_event(ts, &a, ev, ret->is_muted, e.wall_ns);
+    finish_event(ts, &a, ev, ret->is_muted, wall_ns);
     run_internals(ts, &in, ev, now_ns);
 }
 
 void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_decision *ret)
 {
     struct internals in = { .n = 0 };
-    struct kap_new_event e = { .topic = lock_topic_for_event(ts, ev),
-                               .ev = ev,
-                               .wall_ns = kap_clock_wall(ts->opts.clock) };
+    struct kap_new_event e = begin_decision(ts, ev, ret);
     struct kap_state *st = kap_state_find(e.topic, ev->id);
+    struct kap_active_alert *o = e.row.alert = st ? st->active_alert : NULL;
     struct kap_handler *h;
-    ret->n = ret->nin_order = 0;
-    e.alert = st ? st->active_alert : NULL;
-    if (e.alert && e.alert->is_nflog_assumed)
-        create_assumed_nflog(ts, e.alert, e.wall_ns);
+    if (o && o->is_nflog_assumed)
+        create_assumed_nflog(ts, o, e.row.now_ns);
     ev->level_before = ev->previous;
     ev->is_quiet &= ev->level == KAP_LEVEL_OK && !ev->recoverable;
-    e.mutes = kap_due_get_mutes(ts, e.alert, ev, e.wall_ns);
-    ret->is_muted = e.mutes != 0;
+    find_mutes(&e, ret);
     for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
-        if (!(ev->from_labels && ev->previous == ev->level) && kap_due_decide_repetition(ts, &e, h))
+        if (!(ev->from_labels && ev->previous == ev->level) && kap_due_decide_repetition(&e, h) == KAP_REQUEST_SEND)
             add_handler(ret, &in, h);
-    if (e.alert) {
-        kap_row_note_change(ts, e.alert);
-        kap_row_set_timer(ts, e.alert, 0);
+    kap_reconcile_done(&e.row);
+    if (o) {
+        kap_row_note_change(ts, o);
+        kap_row_set_timer(ts, o, 0);
     }
     if (ret->note) {
         add_head(ret->note, 0, ev, st);
@@ -402,141 +432,4 @@ void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, s
         a.state->end_count = (uint16_t)++ts->table.end_count;
     finish_event(ts, &a, ev, flags & IS_MUTED, wall_ns);
     run_internals(ts, &in, ev, now_ns);
-}
-
-/* --- Results of deliveries --- */
-
-/* The handler ID under which a former destination gets its recovery: "HANDLER@ADDRESS". */
-#define FORMER_FORMAT "%.*s@%016llx"
-
-void kap_alert_table_add_former(struct kap_topics *ts, const struct kap_nflog_entry *r, struct kap_buf *name)
-{
-    KAP_AUTO_BUF struct kap_buf own = { 0 };
-    name = name ? name : &own;
-    kap_buf_addf(name, FORMER_FORMAT, KAP_STR_ARG(kap_sym_str(r->handler)), (unsigned long long)r->destination.address);
-    if (!r->destination.options || kap_map_get(ts->table.former_destinations, kap_buf_str(name)))
-        return;
-    struct kap_former_destination *f = KAP_NEW(struct kap_former_destination);
-    f->options = r->destination.options;
-    (void)kap_map_put(ts->table.former_destinations, kap_buf_str(name), f);
-}
-
-struct kap_nflog_entry *kap_nflog_find_for_result(const struct kap_active_alert *o,
-                                                  const struct kap_notification_result *n)
-{
-    struct kap_nflog_entry *found = NULL;
-    for (size_t i = 0; i < o->nflog_count; i++) {
-        struct kap_nflog_entry *r = &o->nflog[i];
-        KAP_AUTO_BUF struct kap_buf name = { 0 };
-        if (n->group && n->group != r->destination.address)
-            continue;
-        if (r->is_to_former_address)
-            kap_buf_addf(&name, FORMER_FORMAT, KAP_STR_ARG(kap_sym_str(r->handler)),
-                         (unsigned long long)r->destination.address);
-        if (!kap_str_eq(r->is_to_former_address ? kap_buf_str(&name) : kap_sym_str(r->handler), n->handler))
-            continue;
-        if (r->tag == n->tag && kap_nflog_is_pending(r))
-            return r;
-        found = found && found->queued_ns > r->queued_ns ? found : r;
-    }
-    return found;
-}
-
-/* Returns whether the row has a pending notification from before the latest change of the leader or merge. The driver
- * knows only whether the row has any deliveries, so the loss of one shows when all others have ended. */
-static bool may_have_lost_delivery(const struct kap_topics *ts, const struct kap_active_alert *o)
-{
-    for (size_t i = 0; i < o->nflog_count; i++)
-        if (kap_nflog_is_pending(&o->nflog[i]) && o->nflog[i].queued_ns < ts->table.inherited_until_ns)
-            return true;
-    return false;
-}
-
-bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notification_result *n)
-{
-    kap_lock(&ts->lock);
-    struct kap_topic *t = kap_topics_find(ts, n->row.topic);
-    const struct kap_state *st = t ? find_and_prefetch(t, n->row.id) : NULL;
-    struct kap_active_alert *o = st ? st->active_alert : NULL;
-    struct kap_nflog_entry *r = o ? kap_nflog_find_for_result(o, n) : NULL;
-    const bool is_list_changed = r && kap_nflog_note_listed_result(r, n, o->level);
-    if (t && kap_is_contact(n->handler))
-        kap_contacts_note_attempt(ts, t, n);
-    /* Followers learn of a failed attempt only if the listed result changes and the row is logged. Otherwise the
-     * attempt must not change the row. */
-    if (r && (is_list_changed || n->result != KAP_RESULT_RETRYING)) {
-        const bool needs_reconcile = kap_nflog_note_result(r, n);
-        /* A recovery, or the next step of an escalation, may have waited for this result. */
-        if (needs_reconcile || may_have_lost_delivery(ts, o) ||
-            (r->is_open && r->destination.options && (o->level == KAP_LEVEL_OK || kap_is_contact(n->handler))))
-            kap_row_set_timer(ts, o, 0);
-        kap_row_note_change(ts, o);
-        const bool is_dropped_acknowledgement = n->result == KAP_RESULT_NONE && n->tag == KAP_TAG_ACKNOWLEDGEMENT;
-        if (r->destination.options && (n->result == KAP_RESULT_SENT || is_dropped_acknowledgement))
-            kap_due_note_shared_result(ts, o, r, n);
-    }
-    kap_unlock(&ts->lock);
-    return is_list_changed;
-}
-
-bool kap_topics_may_be_open_at_handler(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler)
-{
-    kap_lock(&ts->lock);
-    const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
-    const struct kap_nflog_entry *latest = o ? kap_nflog_find_latest(o, handler) : NULL;
-    /* What became of the earlier attempts is unknown if the row was rebuilt from its event, or if another leader has
-     * made them. */
-    bool may_be_open = !latest || o->is_nflog_assumed || !kap_nflog_is_pending(latest) || !ts->table.is_leader ||
-                       latest->queued_ns < ts->table.inherited_until_ns;
-    for (size_t i = 0; o && i < o->nflog_count; i++)
-        may_be_open |= kap_nflog_get_levels(&o->nflog[i]) && kap_str_eq(kap_sym_str(o->nflog[i].handler), handler);
-    kap_unlock(&ts->lock);
-    return may_be_open;
-}
-
-bool kap_topics_is_queued_again(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
-{
-    const struct kap_notification_result n = { .handler = handler,
-                                               .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth) };
-    kap_lock(&ts->lock);
-    const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
-    const struct kap_nflog_entry *own = o ? kap_nflog_find_for_result(o, &n) : NULL;
-    const struct kap_nflog_entry *latest = own && own->tag == n.tag && kap_nflog_is_pending(own)
-                                               ? kap_nflog_find_latest(o, handler)
-                                               : NULL;
-    const bool ret = latest && latest->tag != n.tag && latest->level == ev->level && kap_nflog_is_pending(latest) &&
-                     latest->is_from_reconcile && !latest->is_to_former_address;
-    kap_unlock(&ts->lock);
-    return ret;
-}
-
-/* Returns the bits (1 << level) of the levels at which other rows with the same task and event ID are open at the
- * destination. */
-static unsigned find_shared_levels(const struct kap_topics *ts, const struct kap_active_alert *o,
-                                   struct kap_destination to)
-{
-    unsigned levels = 0;
-    const struct kap_active_alert *other;
-    for (size_t at = 0; (other = kap_table_match(&ts->table.by_alert, o->alert_hash, &at));)
-        for (size_t i = 0; other != o && other->alert_hash == o->alert_hash && i < other->nflog_count; i++)
-            if (other->nflog[i].destination.options == to.options && other->nflog[i].confirmed_level == other->level)
-                levels |= 1U << other->level;
-    return levels;
-}
-
-unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
-{
-    const unsigned others = 0xeU & ~(1U << ev->level);
-    const struct kap_notification_result n = { .handler = handler,
-                                               .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth) };
-    unsigned levels = ev->previous == KAP_LEVEL_OK ? 0 : others;
-    if (!ts)
-        return levels;
-    kap_lock(&ts->lock);
-    const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
-    const struct kap_nflog_entry *r = o ? kap_nflog_find_for_result(o, &n) : NULL;
-    if (r && (kap_nflog_get_levels(r) || ev->level != KAP_LEVEL_OK))
-        levels = kap_nflog_get_levels(r) & others & ~find_shared_levels(ts, o, r->destination);
-    kap_unlock(&ts->lock);
-    return levels;
 }

@@ -143,7 +143,7 @@ struct kap_notification_result {
  * must then log a change of the row. */
 bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notification_result *r);
 /* Returns false if the results show that no attempt has opened the alert at the endpoint of a handler that has a
- * pending notification of it. */
+ * pending notification of it. An empty `handler` stands for all destinations. */
 bool kap_topics_may_be_open_at_handler(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler);
 /* Returns whether the event was queued for a former address of the handler, and reconciling has queued it again for the
  * present one. A waiting delivery goes to the address that its handler has at the attempt, so the caller drops this

@@ -67,6 +67,8 @@ struct kap_reconcile {
     struct kap_storm storm;
     /* The alert is about to end (brief_alerts.h), so its pages cannot wait for a storm to form. */
     bool is_ending;
+    /* The new event about which the leader decides, or NULL if it is reconciling. */
+    struct kap_event *event;
     /* The remaining fields are caches that the kap_reconcile_get_*() functions fill on first use. */
     struct kap_event *latest, *representative;
     unsigned mutes;
@@ -168,7 +170,7 @@ const struct kap_active_alert *kap_inhibitions_find_source(const struct kap_topi
 /* Frees the indexes of all inhibitions, and the table's map of them. */
 void kap_inhibitions_free_all(struct kap_topics *ts);
 
-/* --- What is due to a handler (due_notifications.h has the rules, and names their files) --- */
+/* --- mutes.c: what holds notifications back --- */
 /* Stores the topics whose silences apply to the row, and returns their number. They are the row's own topic, the other
  * topic of its alert node, and the topic that it was moved from. */
 size_t kap_due_get_silence_topics(const struct kap_active_alert *o, const struct kap_sym *ret[3]);
@@ -184,6 +186,22 @@ bool kap_due_is_muted(const struct kap_handler *h, unsigned mutes);
 bool kap_due_find_acknowledgement(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns,
                                   void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
                                   void *ctx);
+/* Returns whether the handler is within its `hours`. If it is not, the row is reconciled again at the next full
+ * minute. */
+bool kap_due_check_hours(struct kap_reconcile *v, const struct kap_handler *h);
+
+/* --- What is due to a destination (due_notifications.h has the steps, and names their files) --- */
+/* What a destination should have. */
+struct kap_wanted {
+    /* Bits (1 << level) of the levels of which any will do. */
+    unsigned levels;
+    /* It has to be notified even if it has such a level, as for a reminder or its turn in an escalation. */
+    bool is_new;
+};
+
+/* The next request for a destination. It needs none, has to wait, is not to be sent the level, or is sent it now. */
+enum kap_request { KAP_REQUEST_NONE, KAP_REQUEST_WAIT, KAP_REQUEST_SKIP, KAP_REQUEST_SEND };
+
 /* The state of one pass in which each handler of a topic looks up its notification log entry once. It keeps the cost
  * of the pass linear in the number of handlers. It is initially zero. */
 struct kap_nflog_pass {
@@ -198,43 +216,38 @@ struct kap_nflog_pass {
 /* The context in which the leader decides which handlers get an event. */
 struct kap_new_event {
     struct kap_topic *topic;
-    /* Active alert of the row, or NULL if it has none. */
-    struct kap_active_alert *alert;
-    struct kap_event *ev;
-    /* Why the event is muted (enum kap_mute_reason). */
-    unsigned mutes;
-    int64_t wall_ns;
-    /* Whether the row was open before the event, and whether the event changed the row's level. */
-    bool was_open, has_changed;
-    /* Output: the row must be reconciled after the event. */
-    bool needs_reconcile;
+    /* The row, with the event and its mutes. Its `alert` is NULL if it has no active alert. */
+    struct kap_reconcile row;
+    /* Level of the row before the event. */
+    enum kap_level level_before;
     struct kap_nflog_pass pass;
 };
 
-/* Returns whether the handler gets the new event, and records the decision in the notification log. */
-bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_handler *h);
-/* Makes all entries of the handler out of date if the event has changed the level of the row, which must have an active
- * alert. */
-void kap_due_note_missed_change(const struct kap_new_event *e, const struct kap_handler *h);
-/* Updates the remaining notification log entries after all handlers were decided. The row must have an active alert. */
-void kap_due_finish_event(struct kap_new_event *e);
-/* Returns whether the handler gets the event that kap_topics_repeat() repeats, and updates the notification log. */
-bool kap_due_decide_repetition(struct kap_topics *ts, struct kap_new_event *e, struct kap_handler *h);
+/* These two decide whether the handler gets a new event, or one that kap_topics_repeat() repeats, and record the
+ * request. The caller sends the event, and has the row reconciled if a handler waits. */
+enum kap_request kap_due_decide_event(struct kap_new_event *e, struct kap_handler *h);
+enum kap_request kap_due_decide_repetition(struct kap_new_event *e, struct kap_handler *h);
+/* Ends the pending requests that the driver no longer has. */
+void kap_due_detect_lost_requests(struct kap_reconcile *v);
 /* Sends what is due to the handlers of the row's topic, and the recoveries that are due to contacts and former
  * destinations. */
 void kap_due_reconcile(struct kap_reconcile *v);
 /* Sets the timers of the rows that may share an incident or a page with this changed row, if one of the two has ended.
  * The recovery of one waits for the results of the other, and its pages may have stood for the other's. */
 void kap_due_wake_sharers(struct kap_topics *ts, const struct kap_active_alert *o);
-/* Records for the open alerts that share the entry's incident that its notification `n` has arrived, or that the
- * acknowledgement for all of them was dropped. Each row has a queue of its own, so an arrival may have closed, replaced
- * or acknowledged the incident after their own notifications. */
-void kap_due_note_shared_result(struct kap_topics *ts, const struct kap_active_alert *o,
-                                const struct kap_nflog_entry *r, const struct kap_notification_result *n);
+/* Returns whether `x` is `o`, or another row of its alert that only mirrors it, as in a topic to which it is published.
+ */
+bool kap_rows_are_mirrors(const struct kap_topics *ts, const struct kap_active_alert *o,
+                          const struct kap_active_alert *x);
+/* Returns whether the entry's service has one incident for each event ID, which other rows may share. `h` may be NULL.
+ */
+bool kap_nflog_has_incidents(const struct kap_topics *ts, const struct kap_nflog_entry *r, const struct kap_handler *h);
 /* Creates the notification log of a row with `is_nflog_assumed`, as if each handler had been sent `assumed_level`. */
 void kap_due_assume_nflog(struct kap_reconcile *v);
-/* Returns the entry for the present destination of a handler or contact, and creates it if there is none. */
-struct kap_nflog_entry *kap_due_ensure_nflog_entry(struct kap_reconcile *v, const struct kap_handler *h);
+/* Returns the entry for the present destination of a handler or contact, even after a rename or a change of address.
+ * If there is none, it adds one with `creates`, and otherwise returns NULL. */
+struct kap_nflog_entry *kap_due_get_entry(struct kap_reconcile *v, struct kap_nflog_pass *pass,
+                                          const struct kap_handler *h, bool creates);
 /* Returns whether the handler still sends this alert to the entry's destination. */
 bool kap_due_has_destination(struct kap_reconcile *v, const struct kap_handler *h, const struct kap_nflog_entry *r);
 /* Returns whether the handler's `match` accepts the row, if its level before is taken to be `previous`. */
@@ -244,18 +257,26 @@ bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_le
 bool kap_due_is_refused(const struct kap_nflog_entry *r, const struct kap_handler *h);
 /* Returns a hash of the handler's definition and of its service's configuration, or 0 if `h` is NULL. */
 uint32_t kap_due_get_handler_version(const struct kap_handler *h);
-/* Queues a notification of the row's present state with this previous level, and records it in the entry. `h` is NULL
- * for a former destination. */
-void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, enum kap_level previous);
-/* Returns whether the handler is within its `hours`. If it is not, the row is reconciled again at the next full
- * minute. */
-bool kap_due_check_hours(struct kap_reconcile *v, const struct kap_handler *h);
+/* Returns whether the destination lacks what it should have. A level that it has refused does not count, until the
+ * handler or the configuration of its service changes. */
+bool kap_due_lacks(const struct kap_nflog_entry *r, const struct kap_handler *h, struct kap_wanted wanted);
+/* Records the request with this tag in the entry. `h` is NULL for a former destination. */
+void kap_due_record_request(const struct kap_reconcile *v, struct kap_nflog_entry *r, const struct kap_handler *h,
+                            enum kap_level level, uint32_t tag);
+/* Records and queues a request with the row's present state. `h` is NULL for a former destination. */
+void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h);
 
 /* --- acknowledgements.c: passing acknowledgements on to services such as PagerDuty --- */
 /* Returns whether the handler is sent a notification when an alert is acknowledged. */
 bool kap_handler_takes_acknowledgements(const struct kap_handler *h);
+/* Makes all alerts of an incident due if this row doubts that it pages. Call it before anything is sent. */
+void kap_acknowledgement_prepare(struct kap_reconcile *v);
 /* Sends the row's acknowledgement to the destinations that lack it. Call it after kap_escalation_reconcile(). */
 void kap_acknowledgement_reconcile(struct kap_reconcile *v);
+/* Records for the other open alerts of the entry's incident that its request has closed, replaced or acknowledged that.
+ */
+void kap_incident_note_result(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_nflog_entry *r,
+                              const struct kap_notification_result *n);
 /* Makes the page that was just queued for the entry replace its incident, if that has paged already. */
 void kap_incident_prepare_page(struct kap_reconcile *v, const struct kap_nflog_entry *r);
 /* Returns whether the row has an acknowledgement that applies to the entry's latest notification. */
@@ -314,6 +335,8 @@ void kap_storm_index(struct kap_topics *ts, struct kap_active_alert *o, uint32_t
 /* Sets the row's timer to the wall-clock time `at_ns`, unless it fires earlier already. The time 0 means at once. It
  * does nothing on a follower. */
 void kap_row_set_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns);
+/* Returns whether nothing can become due for the row without a new event or a changed handler. */
+bool kap_row_is_at_rest(const struct kap_active_alert *o);
 /* Cancels the row's timer, if it is set. */
 void kap_row_cancel_timer(struct kap_topics *ts, struct kap_active_alert *o);
 /* Initializes the heap that orders the timers of the rows. */
@@ -333,6 +356,9 @@ static inline void kap_reconcile_again(struct kap_reconcile *v, int64_t at_ns)
 
 /* Appends an effect and returns it for the caller to complete. The pointer is valid until the next effect is added. */
 struct kap_effect *kap_effects_add(struct kap_effects *all, int kind, struct kap_row_name row);
+/* Queues the event for the handler with this ID, and takes the reference. `h` is needed only if it is internal. */
+void kap_effects_add_notification(struct kap_effects *all, struct kap_event *ev, struct kap_str id,
+                                  struct kap_handler *h);
 /* Calls kap_row_note_change(), and adds the effect that logs the changed row. */
 void kap_effects_add_change(struct kap_topics *ts, struct kap_effects *all, struct kap_active_alert *o);
 /* Makes the calls to the driver, and empties the list. The caller must not hold the lock. */

@@ -91,7 +91,7 @@ bool kap_contact_explain_exclusion(const struct kap_handler *contact, const stru
 static bool was_sent(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
-        if (o->nflog[i].is_open && o->nflog[i].confirmed_level >= o->level)
+        if (kap_nflog_is_open(&o->nflog[i]) && o->nflog[i].confirmed_level >= o->level)
             return true;
     return false;
 }
@@ -107,7 +107,8 @@ bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_ac
         if (r->handler != h->name)
             continue;
         const bool has_lower_level = r->result == KAP_RESULT_SENT && r->confirmed_level < o->state->level;
-        if (r->is_out_of_date || r->is_uncertain || r->result == KAP_RESULT_REFUSED || (r->is_open && !has_lower_level))
+        if (!kap_nflog_has_level(r, o->state->level) || r->result == KAP_RESULT_REFUSED ||
+            (kap_nflog_is_open(r) && !has_lower_level))
             return false;
         has_entry = true;
     }
@@ -145,7 +146,7 @@ static bool has_receiver(const struct kap_active_alert *o, const struct kap_even
     const struct kap_handler *h;
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_nflog_entry *r = &o->nflog[i];
-        h = r->is_open || r->is_out_of_date ? kap_topic_find_handler(o->topic, r->handler) : NULL;
+        h = kap_nflog_is_open(r) || !r->is_skipped ? kap_topic_find_handler(o->topic, r->handler) : NULL;
         if (h && is_receiver(h, o, ev, counts_publish))
             return true;
     }

@@ -91,12 +91,12 @@ static enum kap_unsent_reason find_unsent_reason(const struct query *v, const st
     }
     if (v->alert && v->alert->level && kap_rule_is_stopped(v->ts, v->alert->rule))
         return KAP_UNSENT_STOPPED;
-    if (r && r->is_out_of_date && kap_handler_has_groups(h) &&
+    if (r && kap_handler_has_groups(h) && kap_group_entry_has_news(v->alert, r) &&
         !kap_due_is_muted(h, kap_due_get_mutes(v->ts, v->alert, v->ev, v->wall_ns))) {
         kap_groups_explain_wait(h, v->ev, mismatch);
         return KAP_UNSENT_MATCH;
     }
-    if (r && r->result == KAP_RESULT_QUEUED && r->level == v->alert->level) {
+    if (r && r->result == KAP_RESULT_QUEUED && r->requested_level == v->alert->level) {
         kap_buf_adds(mismatch, "it is waiting in the handler's queue");
         return KAP_UNSENT_MATCH;
     }

@@ -148,7 +148,7 @@ static bool merge_as(struct world *w, const struct world *other, struct kap_row_
 
 static bool merge(struct world *w, const struct world *other, bool is_newer, bool both_changed)
 {
-    return merge_as(w, other, (struct kap_row_merge){ is_newer, both_changed, true });
+    return merge_as(w, other, (struct kap_row_merge){ is_newer, both_changed, true, true, both_changed });
 }
 
 WORLD_TEST(what_only_the_other_side_has_done_is_not_done_again)
@@ -192,7 +192,7 @@ WORLD_TEST(a_pager_is_not_sent_the_state_again_if_the_other_side_has_sent_nothin
     submit(other, kap_event_derive(ev, ev->topic));
     submit(w, ev);
     SENT(w, "pager:CRITICAL");
-    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true }));
+    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true, .have_we_sent = true }));
     kap_topics_repeat(leader(w), again, &d);
     log_row(w, X, 0);
     settle(w);
@@ -215,8 +215,8 @@ WORLD_TEST(steps_that_a_side_could_not_send_wake_nobody_for_the_next_occurrence)
     advance(w, STEP_NS - 5 * KAP_MINUTE);
     raise_level(w, KAP_LEVEL_WARNING);
     advance(w, 3 * KAP_MINUTE);
-    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true }));
-    SENT(w, "ann/chat:WARNING ann/pager:WARNING"); /* the sides have sent her different levels */
+    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true, .have_we_sent = true }));
+    SENT(w, "");
     advance(w, STEP_NS - 3 * KAP_MINUTE);
     SENT(w, "bob/chat:WARNING");
     world_free(other);
@@ -262,7 +262,8 @@ static void merge_and_repeat(struct world *w, const struct world *other)
     kap_buf_reset(&w->sent);
     w->now_ns = other->now_ns;
     assert_true(kap_topics_pack_row(leader(other), X, &packed));
-    assert_true(kap_topics_merge_row(leader(w), X, kap_buf_str(&packed), (struct kap_row_merge){ false, true, true }));
+    assert_true(kap_topics_merge_row(leader(w), X, kap_buf_str(&packed),
+                                     (struct kap_row_merge){ false, true, true, true, true }));
     kap_buf_reset(&packed);
     assert_true(kap_topics_get_encoded_event(leader(w), X.topic, X.id, &packed));
     assert_int_equal(kap_event_decode(kap_buf_str(&packed), &ev, NULL), KAP_OK);
@@ -298,7 +299,7 @@ WORLD_TEST(an_alert_whose_repetition_is_refused_counts_as_unreached)
 WORLD_TEST(a_recovery_that_the_other_side_could_not_send_leaves_the_alert_reached)
 {
     struct world *other = split_with_false_recovery(w, "chat", false);
-    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true }));
+    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true, .have_we_sent = true }));
     SENT(w, "");
     UNREACHED(w, "");
     world_free(other);
@@ -365,7 +366,7 @@ static struct world *split_in_a_silence(struct world *w)
 WORLD_TEST(the_end_of_a_silence_is_sent_once_if_the_other_side_has_not_seen_it)
 {
     struct world *other = split_in_a_silence(w);
-    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true }));
+    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true, .have_we_sent = true }));
     SENT(w, "");
     world_free(other);
 }
@@ -377,7 +378,7 @@ WORLD_TEST(the_end_of_a_silence_is_sent_once_if_the_other_side_could_not_send_it
     jump(other, KAP_S);
     drop_silence(other, "work");
     SENT(other, "pager:CRITICAL");
-    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true }));
+    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true, .have_we_sent = true }));
     change_leader(w);
     SENT(w, "");
     world_free(other);
