@@ -21,9 +21,6 @@
  * IS_ENDED_BY_TABLE marks a recovery that the table has raised itself. */
 enum note_flag { IS_MUTED = 1, HAS_DECISIONS = 2, IS_OUTDATED = 4, IS_ENDED_BY_TABLE = 8 };
 
-/* Maximum number of internal handlers (`publish`, `aggregate`) that get one event. */
-enum { INTERNALS_MAX = 64 };
-
 void kap_decision_done(struct kap_decision *d)
 {
     kap_free(d->ids);
@@ -31,25 +28,34 @@ void kap_decision_done(struct kap_decision *d)
     *d = (struct kap_decision){ 0 };
 }
 
-struct internals { /* References to the internal handlers that get an event. They are run after the lock is released. */
-    struct kap_handler *v[INTERNALS_MAX];
-    size_t n;
+/* References to the internal handlers (`publish`, `aggregate`) that get an event. They run after the lock is released.
+ */
+struct internals {
+    struct kap_handler **v;
+    size_t n, cap;
 };
 
+static void add_internal(struct internals *in, struct kap_handler *h)
+{
+    KAP_GROW(in->v, in->cap, in->n + 1);
+    in->v[in->n++] = kap_handler_ref(h);
+}
+
+/* Gives the event to the handlers, and frees the list. */
 static void run_internals(struct kap_topics *ts, const struct internals *in, struct kap_event *ev, int64_t now_ns)
 {
     for (size_t i = 0; i < in->n; i++) {
         kap_topics_run_internal(ts, in->v[i], ev, now_ns);
         kap_handler_unref(in->v[i]);
     }
+    kap_free(in->v);
 }
 
 /* Adds a handler that gets the event to the decision, or to `in` if it is an internal one. */
 static void add_handler(struct kap_decision *d, struct internals *in, struct kap_handler *h)
 {
     if (h->type->internal) {
-        if (in->n < INTERNALS_MAX)
-            in->v[in->n++] = kap_handler_ref(h);
+        add_internal(in, h);
         return;
     }
     KAP_GROW(d->ids, d->cap, d->n + 1);
@@ -231,7 +237,8 @@ static void add_decisions(struct kap_buf *out, const struct internals *in, const
 void kap_alert_table_write_note(const struct kap_active_alert *o, const struct kap_effect *e, struct kap_buf *out)
 {
     add_head(out, 0, e->ev, o->state);
-    add_decisions(out, &(struct internals){ { e->internal }, e->internal != NULL }, o->state);
+    struct kap_handler *internal = e->internal;
+    add_decisions(out, &(struct internals){ .v = &internal, .n = internal != NULL }, o->state);
 }
 
 /* --- Events on the leader --- */
@@ -285,12 +292,12 @@ static bool is_relevant_to(const struct applied *a, const struct kap_event *ev, 
 
 void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_ns, struct kap_decision *ret)
 {
-    struct internals in;
+    struct internals in = { 0 };
     struct kap_new_event e = { .topic = lock_topic_for_event(ts, ev),
                                .ev = ev,
                                .wall_ns = kap_clock_wall(ts->opts.clock) };
     struct kap_state *old = find_and_prefetch(e.topic, ev->id);
-    in.n = ret->n = ret->nin_order = 0;
+    ret->n = ret->nin_order = 0;
     ret->is_muted = false;
     if (is_outdated(ts, e.topic, old, ev)) {
         e.topic->collected += !ev->is_quiet;
@@ -337,7 +344,7 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
 
 void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_decision *ret)
 {
-    struct internals in = { .n = 0 };
+    struct internals in = { 0 }; /* It stays empty, because internal handlers get no repetitions. */
     struct kap_new_event e = { .topic = lock_topic_for_event(ts, ev),
                                .ev = ev,
                                .wall_ns = kap_clock_wall(ts->opts.clock) };
@@ -370,10 +377,9 @@ void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_d
 void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, struct kap_str note, bool is_new,
                                   int64_t now_ns)
 {
-    struct internals in;
+    struct internals in = { 0 };
     struct kap_reader r = { .in = note };
     const unsigned flags = kap_get_byte(&r, "flags"), levels = kap_get_byte(&r, "levels");
-    in.n = 0;
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_get_for_event(ts, ev->topic);
     struct applied a = { .state = find_and_prefetch(t, ev->id) };
@@ -393,8 +399,8 @@ void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, s
     for (size_t left = kap_get_count(&r, "handlers"); left > 0 && !r.bad; left--) {
         const struct kap_sym *id = get_sym(&r);
         struct kap_handler *h = id ? kap_topic_find_handler(t, id) : NULL;
-        if (h && h->type->internal && in.n < INTERNALS_MAX)
-            in.v[in.n++] = kap_handler_ref(h);
+        if (h && h->type->internal)
+            add_internal(&in, h);
     }
     if (flags & HAS_DECISIONS)
         kap_decisions_decode(kap_row_ensure_active_alert(ts, t, a.state, ev->rule), &r);

@@ -41,11 +41,13 @@ static enum kap_verdict send(const void *options, const struct kap_handler_env *
 }
 
 static int64_t collected_at, ticked_at;
+static int collections;
 
 static int64_t collect(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
                        int64_t now_ns)
 {
     collected_at = now_ns;
+    collections++;
     return now_ns + 10;
 }
 
@@ -244,6 +246,29 @@ TEST(published_events)
         kap_event_unref(ev);
     }
     kap_topics_free(ts);
+}
+
+TEST(any_number_of_internal_handlers_get_an_event_on_the_leader_and_on_a_follower)
+{
+    enum { HANDLERS = 200 };
+    KAP_AUTO_BUF struct kap_buf note = { 0 };
+    struct kap_topics *leader = open_topics(true), *follower = open_topics(true);
+    struct kap_decision decision = { .note = &note };
+    struct kap_event *ev = sample_event("t", "a", KAP_LEVEL_CRITICAL);
+    for (int i = 0; i < HANDLERS; i++) {
+        KAP_AUTO_FREE char *spec = kap_asprintf("{topic: t, id: h%d, kind: in}", i);
+        put(leader, spec);
+        put(follower, spec);
+    }
+    collections = 0;
+    kap_topics_apply(leader, ev, 0, &decision);
+    assert_int_equal(collections, HANDLERS);
+    kap_topics_apply_as_follower(follower, ev, kap_buf_str(&note), true, 0);
+    assert_int_equal(collections, 2 * HANDLERS);
+    kap_decision_done(&decision);
+    kap_event_unref(ev);
+    kap_topics_free(leader);
+    kap_topics_free(follower);
 }
 
 /* Messages are those of the golden case topics/handler_bad. */
