@@ -328,7 +328,7 @@ static const char *get_start(const json_t *silence, struct kap_buf *out)
         kap_json_get_cstr(silence, json_object_get(silence, "starts") ? "starts" : "created"), out);
 }
 
-/* Warns if the silence can match nothing, or mutes everything. */
+/* Warns if the silence can match nothing, mutes everything, or has a window that was meant to end in the afternoon. */
 static void warn_about_mistake(const json_t *silence)
 {
     KAP_AUTO_BUF struct kap_buf mistake = { 0 };
@@ -336,7 +336,8 @@ static void warn_about_mistake(const json_t *silence)
     struct kap_error err;
     if (kap_silence_read(silence, kap_clock_wall(&kap_clock_system), &s, &err) != KAP_OK)
         return;
-    if (kap_silence_describe_no_match(&s, &mistake) || kap_silence_describe_match_all(&s, &mistake))
+    if (kap_silence_describe_no_match(&s, &mistake) || kap_silence_describe_match_all(&s, &mistake) ||
+        kap_silence_describe_12_hour_window(&s, &mistake))
         fprintf(stderr, "warning: %s\n", mistake.p);
     kap_silence_done(&s);
 }

@@ -230,8 +230,8 @@ static int print_report(struct conversion *cv, const char *dir)
         losses += r->is_loss;
         kap_buf_addf(&out, "%s %s:%zu %s\n", r->is_loss ? "!" : "note:", cv->path, r->line, r->text);
     }
-    kap_buf_addf(&out, "%s%zu files written to %s, %zu losses\n", differences, json_object_size(cv->files), dir,
-                 losses);
+    kap_buf_addf(&out, "%s%zu files written to %s, %zu %s\n", differences, json_object_size(cv->files), dir, losses,
+                 losses == 1 ? "loss" : "losses");
     const int code = kap_command_print(&out);
     return losses ? KAP_EXIT_FAILED : code;
 }

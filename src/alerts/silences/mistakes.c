@@ -176,3 +176,17 @@ bool kap_silence_describe_match_all(const struct kap_silence *s, struct kap_buf 
                       "must have a certain tag, task or topic");
     return true;
 }
+
+bool kap_silence_describe_12_hour_window(const struct kap_silence *s, struct kap_buf *out)
+{
+    enum { HOUR = 60, NOON = 12 * HOUR };
+    for (size_t i = 0; i < s->nwindows; i++) {
+        const int from = s->windows[i].from_minute, to = s->windows[i].to_minute;
+        if (from > NOON || to < HOUR || to >= from)
+            continue;
+        kap_buf_addf(out, "the window from %02d:%02d lasts until %02d:%02d of the next day: did you mean %02d:%02d?",
+                     from / HOUR, from % HOUR, to / HOUR, to % HOUR, (to + NOON) / HOUR, to % HOUR);
+        return true;
+    }
+    return false;
+}

@@ -14,5 +14,8 @@ bool kap_silence_describe_no_match(const struct kap_silence *s, struct kap_buf *
 /* Returns true, and appends a sentence that says so, if the silence matches a critical alert that has nothing in common
  * with it. Its times are ignored. */
 bool kap_silence_describe_match_all(const struct kap_silence *s, struct kap_buf *out);
+/* Returns true, and appends a sentence with the correction, if a window begins in the morning and ends at an earlier
+ * hour, as "9:00-5:00" does. Its author has probably meant the afternoon, but it lasts until the next day. */
+bool kap_silence_describe_12_hour_window(const struct kap_silence *s, struct kap_buf *out);
 
 #endif

@@ -127,3 +127,25 @@ int main(void)
 {
     return run_all_tests(NULL, NULL);
 }
+
+TEST(a_window_from_the_morning_to_an_earlier_hour_is_taken_for_one_of_the_12_hour_clock)
+{
+    static const struct {
+        int from_minute, to_minute;
+        const char *warning;
+    } cases[] = {
+        { 9 * 60, 5 * 60 + 30, "the window from 09:00 lasts until 05:30 of the next day: did you mean 17:30?" },
+        { 12 * 60, 60, "the window from 12:00 lasts until 01:00 of the next day: did you mean 13:00?" },
+        { 9 * 60, 17 * 60, "" },
+        { 22 * 60, 6 * 60, "" },
+        { 9 * 60, 0, "" },
+        { 9 * 60, 9 * 60, "" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_BUF struct kap_buf warning = { 0 };
+        struct kap_window window = { KAP_WINDOW_WEEKDAYS, cases[i].from_minute, cases[i].to_minute };
+        const struct kap_silence s = { .windows = &window, .nwindows = 1 };
+        assert_int_equal(kap_silence_describe_12_hour_window(&s, &warning), cases[i].warning[0] != '\0');
+        assert_string_equal(warning.p ? warning.p : "", cases[i].warning);
+    }
+}
