@@ -30,21 +30,22 @@ static const char *raised_level, *details;
 static const char *report_from, *report_zone;
 static bool no_data, dry_run, is_csv;
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "by", &by,
-      "Who does it. ack needs it without authentication. With report: adds the range up by team, rule, person or "
-      "week." },
-    { KAP_FLAG_STRING, "to", &to,
-      "With ack: hands the alerts over to this person, who is notified. With report: the end. Default: now." },
-    { KAP_FLAG_STRING, "for", &ack_duration,
-      "With ack: the escalation begins again after this time. Default: never. With retire: points within this time do "
-      "not bring the host back. Default: 10m. With list or end, and -no-data: the least time without data." },
+    { KAP_FLAG_STRING, "by", &by, "Your name. Required if you have no login.", "ack" },
+    { KAP_FLAG_STRING, "by", &by, "Your name.", "raise end retire" },
+    { KAP_FLAG_STRING, "by", &by, "Adds the range up by team, rule, person or week.", "report" },
+    { KAP_FLAG_STRING, "to", &to, "Hands the alerts over to this person, who is notified.", "ack" },
+    { KAP_FLAG_STRING, "to", &to, "The end. Default: now.", "report" },
+    { KAP_FLAG_STRING, "for", &ack_duration, "The escalation begins again after this time. Default: never.", "ack" },
+    { KAP_FLAG_STRING, "for", &ack_duration, "Points within this time do not bring the host back. Default: 10m.",
+      "retire" },
+    { KAP_FLAG_STRING, "for", &ack_duration, "With -no-data: the least time without data.", "list end" },
     { KAP_FLAG_STRING, "note", &note, "A note that everybody sees." },
     { KAP_FLAG_STRING, "state", &state,
       "unacknowledged, acknowledged, silenced or ended, separated by commas. Default: "
       "the first two." },
     { KAP_FLAG_STRING, "at", &at, "The state at this time (UTC), such as 03:05. Default: now." },
-    { KAP_FLAG_STRING, "last", &last,
-      "Also list the incidents that have ended in this time. Default for a report: 12h." },
+    { KAP_FLAG_STRING, "last", &last, "Also list the incidents that have ended in this time.", "list" },
+    { KAP_FLAG_STRING, "last", &last, "The length of the range. Default: 12h.", "report" },
     { KAP_FLAG_STRING, "level", &raised_level, "info, warning or critical. Default: critical." },
     { KAP_FLAG_STRING, "details", &details, "A longer text, which follows the message." },
     { KAP_FLAG_STRING, "from", &report_from, "The beginning, such as 'mon 09:00' or 2027-01-04, instead of -last." },

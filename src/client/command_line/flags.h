@@ -36,6 +36,9 @@ struct kap_flag {
     void *value;
     /* The description in help texts. */
     const char *doc;
+    /* The verbs to which this description applies, separated by spaces, or NULL for all. A flag whose meaning depends
+     * on the verb has an entry for each meaning, and all of them set the same variable. */
+    const char *verbs;
 };
 
 /* Returns true if the argument is -h, -help or --help. */

@@ -56,8 +56,10 @@ const char *kap_syntax_get_target(const struct kap_syntax *form)
 const struct kap_flag *kap_syntax_get_flag(const struct kap_cli *cli, const struct kap_syntax *form, size_t index)
 {
     const struct kap_command *command = kap_cli_find_command(cli, kap_syntax_get_target(form));
+    const struct kap_str verb = kap_syntax_get_word(form->name, 1);
     for (const struct kap_flag *f = command ? command->flags : NULL; f && f->kind != KAP_FLAG_END; f++)
-        if ((!form->flags || has_word(form->flags, kap_str(f->name))) && index-- == 0)
+        if ((!form->flags || has_word(form->flags, kap_str(f->name))) && (!f->verbs || has_word(f->verbs, verb)) &&
+            index-- == 0)
             return f;
     return NULL;
 }
