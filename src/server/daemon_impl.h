@@ -94,6 +94,9 @@ struct kap_watched_files {
     uint64_t seen_stamp;
 };
 
+/* The subject of the problem LoadFails for files of the load directory that cannot be loaded. */
+#define KAP_LOAD_DIRECTORY "load directory"
+
 /* The state of reloading (daemon_reload.c, daemon_setup.c). */
 struct kap_daemon_reload {
     /* The latest valid configuration, without overrides. It lives as long as the overrides do. */

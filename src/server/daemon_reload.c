@@ -14,7 +14,7 @@
 #include "config/secret_files.h"
 #include "server/reload.h"
 
-/* The subjects of the problem ReloadFails. */
+/* The subjects of the problem LoadFails, besides those of the load directory. */
 #define CONFIGURATION "configuration"
 #define HTTPS_CERTIFICATE "HTTPS certificate"
 #define RPC_CERTIFICATE "RPC certificate"
@@ -64,9 +64,9 @@ static uint64_t stamp_config_file(const struct kap_daemon *d)
 static void report_result(const char *subject, bool is_applied)
 {
     if (is_applied)
-        kap_problem_end(KAP_PROBLEM_RELOAD_FAILS, kap_str(subject));
+        kap_problem_end(KAP_PROBLEM_LOAD_FAILS, kap_str(subject));
     else
-        kap_problem_raise(KAP_PROBLEM_RELOAD_FAILS, kap_str(subject),
+        kap_problem_raise(KAP_PROBLEM_LOAD_FAILS, kap_str(subject),
                           "the files of the %s cannot be used, so the previous one stays in effect: the log names "
                           "the cause",
                           subject);
@@ -193,7 +193,7 @@ bool kap_daemon_check_files(struct kap_daemon *d)
     }
     /* kapacitor.conf is read together with the secrets, so it must be at rest too. After a failure, its correction is
      * enough for another attempt. */
-    const bool has_failed = kap_problem_is_open(KAP_PROBLEM_RELOAD_FAILS, KAP_STR(CONFIGURATION));
+    const bool has_failed = kap_problem_is_open(KAP_PROBLEM_LOAD_FAILS, KAP_STR(CONFIGURATION));
     const uint64_t config_file = stamp_config_file(d);
     const bool is_steady = config_file == d->reload.config_file.seen_stamp && secrets == d->reload.secrets.seen_stamp;
     const bool has_new_secrets = kap_watched_files_need_reading(&d->reload.secrets, secrets);
@@ -228,11 +228,11 @@ static void begin_requested_reload(void *arg)
 /* Returns the name of the first kind of file that the latest reload could not use, or NULL. */
 static const char *find_failure(void)
 {
-    static const char *const subjects[] = { CONFIGURATION, HTTPS_CERTIFICATE, RPC_CERTIFICATE };
+    static const char *const subjects[] = { CONFIGURATION, HTTPS_CERTIFICATE, RPC_CERTIFICATE, KAP_LOAD_DIRECTORY };
     for (size_t i = 0; i < KAP_COUNT(subjects); i++)
-        if (kap_problem_is_open(KAP_PROBLEM_RELOAD_FAILS, kap_str(subjects[i])))
+        if (kap_problem_is_open(KAP_PROBLEM_LOAD_FAILS, kap_str(subjects[i])))
             return subjects[i];
-    return kap_problems_has_open(KAP_PROBLEM_LOAD_FAILS) ? "load directory" : NULL;
+    return NULL;
 }
 
 static void serve_reload(void *ctx, struct kap_request *rq)

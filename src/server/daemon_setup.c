@@ -24,6 +24,8 @@
 #define CHECK_INTERVAL_NS (5 * KAP_S)
 /* The longest time for which a request waits for the setup. */
 #define AWAIT_NS (30 * KAP_S)
+/* The subject of the problem LoadFails while files of the load directory are missing. */
+#define LIST_OF_FILES "list of loaded files"
 
 /* These two announce a change of `served_requests`. */
 static kap_mutex served_lock = KAP_MUTEX("server/setup");
@@ -34,23 +36,24 @@ KAP_STATIC_COND(served_changed);
 static void report_failures(const struct kap_load_options *options, const struct kap_error *err, size_t failed)
 {
     if (err)
-        kap_problem_raise(KAP_PROBLEM_LOAD_FAILS, KAP_STR(""), "the load directory cannot be used: %s", err->msg);
+        kap_problem_raise(KAP_PROBLEM_LOAD_FAILS, KAP_STR(KAP_LOAD_DIRECTORY), "the load directory cannot be used: %s",
+                          err->msg);
     else if (failed)
-        kap_problem_raise(KAP_PROBLEM_LOAD_FAILS, KAP_STR(""),
+        kap_problem_raise(KAP_PROBLEM_LOAD_FAILS, KAP_STR(KAP_LOAD_DIRECTORY),
                           "%zu of the files in %s cannot be loaded: the log names the causes", failed, options->dir);
     else
-        kap_problem_end(KAP_PROBLEM_LOAD_FAILS, KAP_STR(""));
+        kap_problem_end(KAP_PROBLEM_LOAD_FAILS, KAP_STR(KAP_LOAD_DIRECTORY));
 }
 
 /* Raises or ends the problem that says that an automatic load has kept definitions whose files are missing. */
 static void report_missing_files(const char *dir, size_t kept)
 {
     if (kept)
-        kap_problem_raise(KAP_PROBLEM_RELOAD_FAILS, KAP_STR("load directory"),
+        kap_problem_raise(KAP_PROBLEM_LOAD_FAILS, KAP_STR(LIST_OF_FILES),
                           "%s lacks the files of %zu of its definitions, which stay in effect until you send SIGHUP",
                           dir, kept);
     else
-        kap_problem_end(KAP_PROBLEM_RELOAD_FAILS, KAP_STR("load directory"));
+        kap_problem_end(KAP_PROBLEM_LOAD_FAILS, KAP_STR(LIST_OF_FILES));
 }
 
 /* Applies the files of the load directory, and logs the outcome. `options` needs only its flags. */

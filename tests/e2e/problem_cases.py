@@ -523,24 +523,24 @@ def kill_the_server_of_a_function(scene):
     serve()
 
 
-@case('LoadFails')
+@case('LoadFails_directory')
 def break_a_file_of_the_load_directory(scene):
     file = scene.first.folder / 'load/rules/node.yml'
     file.parent.mkdir(parents=True)
     file.write_text('groups: [')
     edit_config(scene.first, '[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{file.parents[1]}"')
     scene.start()
-    yield {}
+    yield {'files': 'load directory'}
     file.write_text('groups: []')
     os.kill(scene.first.process.pid, signal.SIGHUP)
 
 
-@case('ReloadFails')
+@case('LoadFails_configuration')
 def break_the_configuration(scene):
     scene.start()
     edit_config(scene.first, '[logging]', '[logging')
     scene.first.kill(signal.SIGHUP)
-    yield {'host': 'serverA', 'files': 'configuration'}
+    yield {'files': 'configuration'}
     edit_config(scene.first, '[logging', '[logging]')
 
 
@@ -595,7 +595,7 @@ def refuse_an_alert(scene):
     scene.first.client('kapacitor', 'dead-letters', 'replay', 'all')
 
 
-@case('HandlerUnusable')
+@case('DefinitionSuspect_handler')
 def use_a_disabled_service(scene):
     scene.start()
     scene.first.post('/alerts/topics/t/handlers', {'id': 'chat', 'kind': 'slack'})
@@ -639,17 +639,18 @@ def sleep_through_all_steps(scene):
     scene.first.write('m v=0')
 
 
-@case('AlertsFiltered')
+@case('DefinitionSuspect_routing')
 def page_only_for_production(scene):
     scene.start()
     scene.first.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'post', 'match': '"env" == \'prod\'', 'options': {'url': scene.open_sink().url}})
     scene.define('t', RULE)
     scene.first.write('m,env=staging v=2')
-    yield {'of': 't'}
+    yield {}
+    assert [problem['subject'] for problem in scene.list_problems('DefinitionSuspect')] == ['routing of the topic t']
     scene.first.write('m,env=staging v=0')
 
 
-@case('SilenceSuspect', is_quick=True)
+@case('DefinitionSuspect_silence', is_quick=True)
 def silence_all_other_teams(scene):
     scene.start()
     scene.first.client('kapacitor', 'silence', 'add', '-id', 'others', '-match', 'team!=db', '1h')
@@ -914,16 +915,16 @@ def change_the_password_of_a_writer(scene):
     first.request('PATCH', '/kapacitor/v1/users/root', {'password': 'password'})
 
 
-@case('LoginMissing')
+@case('PasswordRefused_anonymous')
 def create_the_first_admin_beside_a_local_writer(scene):
     first, request = scene.first, require_logins(scene)
     first.write = lambda lines, **options: request('POST', '/write?db=machine', lines)
     scene.feed('m v=0')
-    yield {}
+    yield {'user': 'anonymous'}
     first.post('/users', {'name': 'anonymous', 'permissions': ['write_points']})
 
 
-@case('StrangerRefused')
+@case('TokensMissing_refused')
 def write_through_a_proxy(scene):
     first = scene.first
     scene.start()
@@ -933,7 +934,7 @@ def write_through_a_proxy(scene):
     first.post('/users', {'name': 'anonymous', 'permissions': ['write_points']})
 
 
-@case('APIIsOpen', is_quick=True)
+@case('TokensMissing_accepted', is_quick=True)
 def let_everybody_write(scene):
     scene.start()
     scene.first.post('/users', {'name': 'anonymous', 'permissions': ['write_points']})

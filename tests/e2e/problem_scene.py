@@ -19,6 +19,8 @@ CASES = {}
 def case(name, members=1, is_quick=False):
     """Registers the case of a kind of problem. Only quick ones are in `make check-all`. @requires goes below this decorator.
 
+    A kind with several causes has a case for each, named KIND_cause.
+
     A case is a generator that gets a Scene. It calls scene.start(), causes the problem, yields the tags that its alert must
     have, and removes the cause. The first member is asked for the problem, so it must run at the yield and at the end."""
     def register(play):

@@ -152,7 +152,7 @@ class ThreeMachines(unittest.TestCase):
             printed = '\n'.join(re.findall(r'(?m)^    (export .*|kapacitor .*)', output))
             done = subprocess.run(['sh', '-ec', printed], env=os.environ | {'PATH': f'{BUILD}/cmd:{os.environ["PATH"]}', 'no_proxy': '*'},
                                   capture_output=True, text=True, timeout=60)
-            self.assertNotIn('APIIsOpen', done.stdout)
+            self.assertNotIn('permissions of the user anonymous', done.stdout)
             return done.returncode == 0 and done.stdout.count(' alive ') == 3
         wait_for('the printed commands show three members', is_healthy, 90, 0.5)
 

@@ -45,7 +45,7 @@ class Kinds(unittest.TestCase):
     def test_each_kind_has_a_case_and_a_section_in_the_manual(self):
         sections = re.findall(r'^### (\w+)$', (ROOT / 'docs/operation/problems.md').read_text(), re.M)
         self.assertCountEqual(sections, KINDS, 'sections of the manual')
-        self.assertCountEqual(CASES, KINDS, f'cases of {problem_cases.__name__}.py')
+        self.assertCountEqual({name.partition('_')[0] for name in CASES}, KINDS, f'cases of {problem_cases.__name__}.py')
 
     def check_views(self, scene, name):
         kind, first = KINDS[name], scene.first
@@ -63,8 +63,8 @@ class Kinds(unittest.TestCase):
             re.sub(r'\d\w*', '', sentence)[:30] in re.sub(r'\d\w*', '', problem['text'])
             for member in first.get('/cluster/figures')['members'] for sentence in member.get(f'{label.lower()}s', [])))
 
-    def play(self, name):
-        kind, case = KINDS[name], CASES[name]
+    def play(self, name, case):
+        kind = KINDS[name]
         level = 'CRITICAL' if kind.severity == 'CRITICAL' else 'WARNING'
         with Scene(BUILD, case.members) as scene:
             steps = case.play(scene)
@@ -169,7 +169,7 @@ class DeadLeader(unittest.TestCase):
 
 def add_test(name, case):
     def test(self):
-        self.play(name)
+        self.play(name.partition('_')[0], case)
     test.features = getattr(case.play, 'features', ())
     if SOAK or case.is_quick:
         setattr(Kinds, f'test_{name}', test)

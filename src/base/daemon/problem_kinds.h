@@ -32,8 +32,9 @@
 /* Members of the cluster. */
 KIND(MEMBER_DOWN, "MemberDown", "member", CLUSTER, CRITICAL, 4, 24, POLLED,
      "{subject} [is/was] down",
-     "The member does not answer, refuses or keeps losing the connection, or runs an [incompatible version](upgrade.md). "
-     "It takes about 6 s to notice that. In a network partition, each side reports the other.",
+     "The member does not answer, refuses or keeps losing the connection, or runs an [incompatible "
+     "version](upgrade.md). "
+     "In a network partition, each side reports the other.",
      "Start the member, or [replace it](repair.md). If it is running, check the network between the members.")
 KIND(MEMBER_STOPPED, "MemberStopped", "member", CLUSTER, ERROR, 0, 300, POLLED,
      "{subject} [is/was] stopped",
@@ -52,7 +53,7 @@ KIND(MEMBER_NOT_READY, "MemberNotReady", "member", CLUSTER, CRITICAL, 10, 60, PO
      "Tasks start slowly while `WritesRefused` lasts.")
 KIND(SERVER_REMOVED, "ServerRemoved", "", MEMBER, CRITICAL, 0, NEVER, POLLED,
      "{host} [is/was] removed from its cluster",
-     "The server was [removed](cluster.md#removing-members), and keeps running. It refuses writes and sends nothing.",
+     "The [removed server](cluster.md#removing-members) refuses writes and sends nothing.",
      "Take the server out of your clients' lists and stop it, unless you add it again or use it alone.")
 KIND(CLOCKS_DIFFER, "ClocksDiffer", "member", CLUSTER, ERROR, 4, 60, POLLED,
      "The clocks of the members [differ/differed]",
@@ -81,7 +82,7 @@ KIND(LINES_WITHOUT_TIME, "LinesWithoutTime", "database", CLUSTER, WARNING, 0, NE
 KIND(WRITES_REFUSED, "WritesRefused", "database", CLUSTER, CRITICAL, 0, 60, 30,
      "Writes to the database {subject} [are/were] refused",
      "More points arrive than the tasks can process, so [writers get the status 503](../guides/writers.md), or "
-     "keep waiting and may drop points. The problem ends 30 s after that.",
+     "keep waiting and may drop points.",
      "Find the costly task with `kapacitor task top`, and simplify or disable it, or add processors. If the problem "
      "names a [limit](../reference/limits.md), correct the writer and restart the server.")
 KIND(INPUT_BEHIND, "InputBehind", "input", CLUSTER, CRITICAL, 10, 60, 0,
@@ -100,28 +101,27 @@ KIND(MESSAGES_SKIPPED, "MessagesSkipped", "input", CLUSTER, WARNING, 0, 60, 60,
 KIND(MESSAGES_LOST, "MessagesLost", "input", CLUSTER, CRITICAL, 0, 0, 300,
      "The Kafka input {subject} [has/had] lost messages",
      "Kafka has deleted unread messages, and reading continues at the oldest one. Or a partition has [become "
-     "shorter or was replaced](../internals/cluster.md#kafka), or a server without its input log has skipped old messages.",
+     "shorter or was replaced](../internals/cluster.md#kafka), or a server without its input log has skipped old "
+     "messages.",
      "Check whether alerts were missed in that time. Keep messages in Kafka for longer than an outage can last.")
 KIND(PARTITIONS_CHANGED, "PartitionsChanged", "input", CLUSTER, CRITICAL, 0, 0, 3600,
      "Hosts of the Kafka input {subject} [have/had] changed their cells",
-     "The number of partitions has changed, which [cells](scaling.md) cannot follow. This is shown for an hour, or until "
-     "the member restarts.",
-     "Find the live hosts that a cell reports as dead or no longer gets data from. [Retire them](scaling.md#if-partitions-were-added) "
-     "in that cell, not at the top, with `kapacitor alert retire`. Then keep the number of partitions as it is.")
+     "The number of partitions has changed, which [cells](scaling.md) cannot follow. This is shown for up to an hour.",
+     "Find the live hosts that a cell reports as dead or no longer gets data from, and [retire "
+     "them](scaling.md#if-partitions-were-added) in that cell, not at the top. Add no more partitions.")
 KIND(CELL_SILENT, "CellSilent", "cell", CLUSTER, ERROR, 0, 0, POLLED,
      "Cell {subject} [does/did] not repeat its alerts",
-     "A [cell](scaling.md) has repeated none of its open alerts within the `timeout` of its handler. They stay open at "
-     "the top, without data.",
+     "The `timeout` of a [cell](scaling.md) has passed. Its alerts stay open at the top, without data.",
      "Start the cell, or check that it reaches the top. If you have removed it, end its alerts, or retire their hosts.")
 KIND(DEADMAN_SUSPENDED, "DeadmanSuspended", "task", CLUSTER, WARNING, 0, 120, 0,
      "The task {subject} [does/did] not report silent hosts",
-     "Its `deadman` has left out silent groups, because the server was paused, writes were refused or a Kafka input "
-     "was behind in the latest interval.",
+     "Its `deadman` has skipped an interval, because the server was paused, writes were refused or a Kafka input was "
+     "behind.",
      "Solve the problem `WritesRefused` or `InputBehind`, if one is open. The `deadman` then continues by itself.")
 KIND(SILENT_HOSTS_HIDDEN, "SilentHostsHidden", "task", CLUSTER, CRITICAL, 0, 90, 0,
      "The task {subject} [keeps/kept] leaving out silent hosts",
-     "Its `deadman` was suspended in three or more intervals in a row, by pauses, overloads or delays of Kafka that "
-     "were each too short for an alert of their own. A host may be dead.",
+     "Its `deadman` was suspended in three intervals in a row, by faults that were each too short for an alert. A host "
+     "may be dead.",
      "Check the hosts. Find the costly task with `kapacitor task top`, or add processors.")
 
 /* Crash recovery and state transfer. */
@@ -131,8 +131,8 @@ KIND(INPUT_LOG_SHORT, "InputLogShort", "", MEMBER, WARNING, 0, NEVER, 0,
      "Raise `[input] size`.")
 KIND(SERVER_KILLED, "ServerKilled", "", MEMBER, WARNING, 0, VARIES, 300,
      "The server on {host} was killed",
-     "The previous process was killed, or its machine has failed. This is shown for 5 minutes after the start. It "
-     "raises an alert after three kills that were less than an hour apart.",
+     "The process was killed, or its machine has failed. This is shown for 5 minutes, and alerts after three kills "
+     "that were less than an hour apart.",
      "Check in the kernel's log whether the machine ran out of memory.")
 KIND(REPLAY_SKIPPED, "ReplaySkipped", "", MEMBER, ERROR, 0, 0, 300,
      "{host} [has/had] started without its latest points",
@@ -171,26 +171,21 @@ KIND(DATA_STOPPED, "DataStopped", "", CLUSTER, ERROR, 0, 300, POLLED,
      "with [`from().rare()`](../nodes/from.md).")
 KIND(NO_DATA, "NoData", "", CLUSTER, ERROR, 0, 300, POLLED,
      "Tasks [have/had] received no data",
-     "Stream tasks have had no points since their start, for 75 s. The same "
-     "holds for an InfluxQL query that has never had a row, unless it counts, has a limit in its `WHERE`, or has "
-     "`fillAbsent()`.",
+     "For 75 s since their start, stream tasks have had no points, or an InfluxQL query no rows. A query may be empty "
+     "if it counts, has a limit in its `WHERE`, or has `fillAbsent()`.",
      "Compare the database and measurement of the tasks with what is written. If the data are rare by nature, mark "
-     "them with [`from().rare()`](../nodes/from.md). If a [subscription](../guides/influxdb.md#subscriptions) has never "
-     "delivered, read InfluxDB's log: for HTTPS it needs `ca-certs` in its section `[subscriber]`.")
+     "them with [`from().rare()`](../nodes/from.md). If a [subscription](../guides/influxdb.md#subscriptions) has "
+     "never delivered, read InfluxDB's log: for HTTPS it needs `ca-certs` in its section `[subscriber]`.")
 KIND(GROUPS_GROW, "GroupsGrow", "task", CLUSTER, ERROR, 0, 60, POLLED,
      "The task {subject} [keeps/kept] groups without data",
-     "The task uses more and more memory for groups that get no data any more.",
+     "They take more and more memory.",
      "[Retire](../guides/hosts.md) what is gone, or group by fewer tags. The groups of an alerting rule "
      "expire unless they have an open alert.")
-KIND(LOAD_FAILS, "LoadFails", "", CLUSTER, ERROR, 0, 60, 0,
-     "Files of the load directory [are/were] refused",
-     "A file of the [load directory](../guides/definitions.md#the-load-directory) cannot be loaded. Its former "
-     "definitions stay in effect.",
-     "Correct the file that the server's log names.")
-KIND(RELOAD_FAILS, "ReloadFails", "files", MEMBER, ERROR, 0, 60, 0,
-     "A change of the {subject} on {host} [is/was] not applied",
-     "The configuration, a secret or a certificate cannot be [read again](server.md#reloading), or files of the load "
-     "directory are missing. The previous state stays in effect.",
+KIND(LOAD_FAILS, "LoadFails", "files", CLUSTER, ERROR, 0, 60, 0,
+     "A change of the {subject} [is/was] not applied",
+     "The configuration, a secret, a certificate or a file of the load directory cannot be "
+     "[read](server.md#reloading). "
+     "The previous state stays in effect.",
      "Correct the file that the server's log names. If you have removed or emptied it on purpose, send the server "
      "SIGHUP.")
 KIND(OUTPUT_WAITS, "OutputWaits", "influxdb", CLUSTER, ERROR, 0, 0, POLLED,
@@ -206,14 +201,14 @@ KIND(MEMORY_LOW, "MemoryLow", "", MEMBER, WARNING, 0, 120, 0,
      "Give the server more memory, or shorten the windows of the largest tasks in `kapacitor task top`.")
 KIND(GROUPS_REFUSED, "GroupsRefused", "task", CLUSTER, CRITICAL, 0, 0, 150,
      "The task {subject} [refuses/refused] new groups",
-     "The task has no [memory](server.md#memory) for new groups, so it does not watch them.",
+     "It has no [memory](server.md#memory) for them, and does not watch them.",
      "Remove the named tag from the data, or from the task's `groupBy`.")
 
 /* Queries and scrapes. */
 KIND(STORE_FAILS, "StoreFails", "store", CLUSTER, CRITICAL, 3, 30, 0,
      "Queries to {subject} [are/were] failing",
-     "The [queries](../guides/influxdb.md#queries) to a store fail, or are two intervals behind. Its tasks have no "
-     "alerts of their own for that.",
+     "The [queries](../guides/influxdb.md#queries) fail, or are two intervals behind. This stands for all tasks of "
+     "the store.",
      "Check that the store is running, reachable and not overloaded.")
 KIND(SCRAPER_FAILS, "ScraperFails", "scraper", CLUSTER, CRITICAL, 0, 30, 0,
      "The scraper {subject} [reaches/reached] no target",
@@ -235,7 +230,7 @@ KIND(REQUESTS_FAIL, "RequestsFail", "destination", CLUSTER, ERROR, 5, 60, 600,
      "Check that the endpoint is running, and accepts the task's requests.")
 KIND(QUEUE_OVERFLOWS, "QueueOverflows", "task", CLUSTER, CRITICAL, 0, 0, 60,
      "The task {subject} [drops/dropped] points",
-     "The task has dropped points in the last minute, because an endpoint or a user-defined function is too slow.",
+     "An endpoint or a user-defined function was too slow in the last minute.",
      "Make the receiver faster, or send it batches or fewer points.")
 KIND(UDF_UNREACHABLE, "UDFUnreachable", "socket", CLUSTER, CRITICAL, 3, 30, 30,
      "The user-defined function at {subject} [is/was] unreachable",
@@ -254,14 +249,15 @@ KIND(HANDLER_FAILS, "HandlerFails", "of/handler", CLUSTER, CRITICAL, 0, VARIES, 
      "error are one problem.",
      "Check the service, and the handler's URL and credentials. Correcting them sends the open alerts. Otherwise "
      "send its [dead letters](../concepts/alerts.md#dead-letters) with `kapacitor dead-letter replay`.")
-KIND(HANDLER_UNUSABLE, "HandlerUnusable", "of/handler", CLUSTER, WARNING, 0, NEVER, POLLED,
-     "The handler {subject} [cannot/could not] work",
-     "The handler's service is not enabled, or it lacks a recipient or its schedule. Up to ten handlers are named.",
-     "Correct the handler or the section of its service, and send it a test message from the console.")
+KIND(DEFINITION_SUSPECT, "DefinitionSuspect", "definition", CLUSTER, WARNING, 0, NEVER, POLLED,
+     "The {subject} [may be/may have been] a mistake",
+     "A handler lacks its service, recipient or schedule, no handler of a topic matches an open alert, or a silence "
+     "matches no alert or nearly all.",
+     "Unless that is intended, correct the handler or its service, give the topic a [fallback "
+     "handler](../guides/routing.md#3-catch-the-rest), or replace the silence.")
 KIND(TEXT_FAILS, "TextFails", "of/handler", CLUSTER, WARNING, 0, 0, 3600,
      "A template of the handler {subject} [is/was] failing",
-     "The handler's [`title` or `text`](../guides/groups.md#title-and-text) has failed, so it has sent a default "
-     "text.",
+     "It has sent a default in place of its [`title` or `text`](../guides/groups.md#title-and-text).",
      "Correct the template.")
 KIND(NOBODY_REACHED, "NobodyReached", "of/schedule", CLUSTER, CRITICAL, 0, VARIES, POLLED,
      "An alert of {subject} [has/had] reached nobody",
@@ -275,23 +271,13 @@ KIND(NOBODY_ANSWERED, "NobodyAnswered", "of/schedule", CLUSTER, WARNING, 0, NEVE
      "All steps of the [escalation](../guides/oncall.md#escalation) were taken, and nobody has acknowledged the alert. "
      "Its schedule says `repeat: never`, so nobody is paged again.",
      "Attend to the alert, and acknowledge it. Remove `repeat: never` from the schedule.")
-KIND(ALERTS_FILTERED, "AlertsFiltered", "of", CLUSTER, WARNING, 0, NEVER, POLLED,
-     "No handler of the topic {subject} [matches/matched] an alert",
-     "The `match` of every handler is false for an open alert.",
-     "If that is not intended, correct a `match`, or add a [fallback "
-     "handler](../guides/routing.md#3-catch-the-rest).")
-KIND(SILENCE_SUSPECT, "SilenceSuspect", "silence", CLUSTER, WARNING, 0, NEVER, POLLED,
-     "The silence {subject} [may be/may have been] a mistake",
-     "The [silence](../guides/responding.md#silences) can match no alert, or mutes nearly all of them at present.",
-     "If that is not intended, delete it with `kapacitor silence delete`, and add a corrected one.")
 KIND(CALENDAR_FAILS, "CalendarFails", "schedule", CLUSTER, ERROR, 0, 120, 0,
      "The calendar of the schedule {subject} [is/was] unreadable",
-     "The schedule's [calendar](../reference/calendars.md#calendars) cannot be read. Its last copy is used, if there "
-     "is one.",
+     "The last copy of the [calendar](../reference/calendars.md#calendars) is used, if there is one.",
      "Check the calendar's URL and its provider.")
 KIND(NOT_MONITORED, "NotMonitored", "", CLUSTER, WARNING, 0, NEVER, POLLED,
      "Nobody [is/was] told about the server's problems",
-     "The topic `kapacitor` has no handler.",
+     "The topic `kapacitor` has no handler, and no other handler can stand in.",
      "[Define a handler](monitoring.md#alerts-about-the-server) for the topic `kapacitor`.")
 
 /* Programs that send alerts. */
@@ -311,7 +297,7 @@ KIND(TEXTS_CUT, "TextsCut", "sender", CLUSTER, WARNING, 0, 0, 150,
      "End old alerts with `kapacitor alert end`, and make the sender use aliases and close its alerts.")
 KIND(ALERTS_REFUSED, "AlertsRefused", "sender", CLUSTER, CRITICAL, 0, 0, 150,
      "New alerts of {subject} [are/were] refused",
-     "The sender's alerts or pings have been refused for 30 s or more, or one has met a "
+     "The sender's alerts or pings have been refused for 30 s, or one has met a "
      "[limit](../reference/limits.md) of memory or open alerts. They page nobody.",
      "Correct what the message names. At a limit, end old alerts with `kapacitor alert end`, and make the sender "
      "close its alerts.")
@@ -319,7 +305,7 @@ KIND(ALERTS_REFUSED, "AlertsRefused", "sender", CLUSTER, CRITICAL, 0, 0, 150,
 /* The server process and its files. */
 KIND(SERVER_CRASHED, "ServerCrashed", "", MEMBER, ERROR, 0, 0, POLLED,
      "The server on {host} [has/had] crashed",
-     "The server has started again after a crash. This is shown for an hour.",
+     "This is shown for an hour after the next start.",
      "Report the crash, with the [stack from the server's log](crashes.md).")
 KIND(QUARANTINED, "Quarantined", "work", CLUSTER, CRITICAL, 0, 0, POLLED,
      "{subject} [is/was] quarantined",
@@ -331,11 +317,11 @@ KIND(DISK_FAILS, "DiskFails", "", MEMBER, CRITICAL, 0, 30, POLLED,
      "[Make room](server.md#a-full-disk) in `data_dir`, or repair the disk.")
 KIND(SYNC_FAILED, "SyncFailed", "", MEMBER, ERROR, 0, 0, 300,
      "The disk of {host} [has/had] lost a write",
-     "The disk has reported a lost write in the last 5 minutes.",
+     "This is shown for 5 minutes.",
      "Look for errors of the disk in the kernel's log.")
 KIND(FILE_DAMAGED, "FileDamaged", "file", MEMBER, ERROR, 0, 30, POLLED,
      "The file {subject} on {host} [is/was] damaged",
-     "The server has found a damaged file in `data_dir`, and has written a report about it.",
+     "The server has written a report about it.",
      "Check the disk. Then delete the [report of the damage](../reference/data-dir.md#damaged-files), which ends "
      "this problem.")
 KIND(INPUT_LOG_INCOMPLETE, "InputLogIncomplete", "", MEMBER, WARNING, 0, 300, POLLED,
@@ -344,7 +330,7 @@ KIND(INPUT_LOG_INCOMPLETE, "InputLogIncomplete", "", MEMBER, WARNING, 0, 300, PO
      "Check that the disk has room, and is fast enough for the rate of writes.")
 KIND(LOG_LINES_DROPPED, "LogLinesDropped", "", MEMBER, WARNING, 0, 0, 60,
      "{host} [drops/dropped] lines of its log",
-     "In the last minute, lines could not be written to [the log](monitoring.md#the-log).",
+     "[The log](monitoring.md#the-log) has stalled in the last minute.",
      "Check the program that reads the log, or the disk of the log file.")
 KIND(CONNECTIONS_WAIT, "ConnectionsWait", "", MEMBER, CRITICAL, 0, 0, 60,
      "{host} [is/was] short of connections",
@@ -368,39 +354,32 @@ KIND(CERTIFICATE_EXPIRED, "CertificateExpired", "key", MEMBER, CRITICAL, 0, 0, P
      "[Replace the certificate](repair.md#keys).")
 KIND(MAIL_PASSWORD_EXPOSED, "MailPasswordExposed", "", CLUSTER, WARNING, 0, 0, 0,
      "The mail password [crosses/crossed] the network as plain text",
-     "The mail server offers no TLS. Members that had this server before their upgrade still log in, but a new member "
-     "would not. The problem ends with a member's first mail after the correction, or at its restart.",
+     "The mail server [offers no TLS](../handlers/smtp.md), so a new member would not log in. The problem ends with "
+     "the first mail after the correction, or at a restart.",
      "Use a port with TLS, and change the password. To accept the risk instead, set `[smtp] plain-login-host` to the "
      "server's name on all members.")
 KIND(TOKEN_EXPIRES, "TokenExpires", "user/token", CLUSTER, WARNING, 0, VARIES, POLLED,
      "The token {subject} [is/was] about to expire",
-     "A token that is in use expires within 14 days, or its old secret is still in use after a rotation. The alert "
-     "waits until half of the lifetime or overlap has passed.",
+     "A token that is in use expires within 14 days, or a rotated secret is still in use. The alert waits for half of "
+     "the lifetime or overlap.",
      "[Extend the token](users.md#tokens) with `kapacitor token extend`, or delete it if it is no longer needed. After "
      "a rotation, give all programs the new secret.")
 KIND(TOKEN_REFUSED, "TokenRefused", "user/token", CLUSTER, CRITICAL, 0, VARIES, POLLED,
      "The token {subject} [is/was] refused",
-     "A program keeps sending a token that has expired, has been deleted or lacks a permission. Its points or alerts do "
-     "not arrive. The alert waits until the refusals have lasted for 30 s.",
+     "For 30 s, a program has sent points or alerts with a token that has expired, has been deleted or lacks a "
+     "permission.",
      "[Extend an expired token](users.md#tokens) with `kapacitor token extend`, which keeps its secret. Otherwise give "
      "its user the permission back, or give the program a new token.")
 KIND(PASSWORD_REFUSED, "PasswordRefused", "user", CLUSTER, CRITICAL, 0, VARIES, POLLED,
-     "The password of {subject} [is/was] refused",
-     "A program keeps sending points, alerts or pings with a password that no longer works. The alert waits until the "
-     "refusals have lasted for 30 s.",
+     "Data from the user {subject} [are/were] refused",
+     "For 30 s, a program has sent points, alerts or pings with a password that no longer works. The user `anonymous` "
+     "stands for programs that [needed none](security.md#who-may-do-what) before.",
      "Give the program a [token](users.md#tokens) of its own, or undo the change of its user.")
-KIND(LOGIN_MISSING, "LoginMissing", "", MEMBER, CRITICAL, 0, VARIES, POLLED,
-     "{host} [refuses/refused] a sender without credentials",
-     "A program sends points, alerts or pings without credentials. It runs on the member's machine, or was accepted until "
-     "the site was [closed](security.md#who-may-do-what). The alert waits until the refusals have lasted for 30 s.",
-     "Give the program a [token](users.md#tokens).")
-KIND(STRANGER_REFUSED, "StrangerRefused", "", MEMBER, WARNING, 0, NEVER, POLLED,
-     "{host} [refuses/refused] data from other machines",
-     "A machine keeps sending points, alerts or pings without valid credentials, and has never been accepted.",
-     "If the sender is yours, give it a [token](users.md#tokens).")
-KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, POLLED,
-     "{host} [is/was] open to other machines",
-     "The site has the user [`anonymous`](security.md#senders-without-credentials), whose permissions everybody has.",
-     "Give each caller that the problem lists a [token](users.md#tokens), and then run `kapacitor user delete anonymous`.")
+KIND(TOKENS_MISSING, "TokensMissing", "callers", MEMBER, WARNING, 0, NEVER, POLLED,
+     "{host} [has/had] {subject} callers without a token",
+     "Callers are `accepted` while the site has the user [`anonymous`](security.md#senders-without-credentials). "
+     "They count as `refused` if they keep sending data, and have never been accepted.",
+     "Give each listed caller that is yours a [token](users.md#tokens). If the user `anonymous` exists, then run "
+     "`kapacitor user delete anonymous`.")
 
 /* clang-format on */

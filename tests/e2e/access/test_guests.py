@@ -86,7 +86,7 @@ class Site(unittest.TestCase):
 
     def list_problems(self, headers=None):
         status = json.loads(self.call('owner', 'GET', f'{API}/cluster/status', headers=headers)[1])
-        return {problem['name']: problem['text'] for problem in status['problem-list']}
+        return {(problem['name'], problem['subject']): problem['text'] for problem in status['problem-list']}
 
 
 @requires('namespaces', 'root')
@@ -199,7 +199,7 @@ class Owner(Site):
         self.assertRegex(done.stderr, 'refused from now on.*kapacitor token add')
         self.assertEqual([self.get_status('local', *WRITE), self.get_status('owner', 'GET', f'{API}/tasks')], [401, 401])
         login = make_login('root', ADMIN['password'])
-        self.assertIn('127.0.0.1', wait_for('the problem', lambda: self.list_problems(login).get('LoginMissing')))
+        self.assertIn('127.0.0.1', wait_for('the problem', lambda: self.list_problems(login).get(('PasswordRefused', 'anonymous'))))
 
 
 @requires('namespaces', 'root')
@@ -218,13 +218,13 @@ class Anonymous(Site):
         for headers in None, make_login('influx', 'for another server'), {'Authorization': 'Token for-another-server'}:
             self.assertEqual([self.get_status('stranger', *request, headers) for request in (WRITE, POST, ('GET', f'{API}/tasks', None))], [204, 200, 401])
         self.assertEqual(self.get_status('stranger', 'POST', '/v2/alerts', {'message': 'down'}, {'Authorization': 'GenieKey any'}), 202)
-        wait_for('status lists the sender', lambda: ELSEWHERE in self.list_problems().get('APIIsOpen', ''))
+        wait_for('status lists the sender', lambda: ELSEWHERE in self.list_problems().get(('TokensMissing', 'accepted'), ''))
         self.server.post('/users', ADMIN)
         login = make_login('root', ADMIN['password'])
         self.assertEqual([self.get_status('stranger', *WRITE, headers) for headers in (None, make_login('root', 'that of InfluxDB'))], [204, 204])
         self.assertEqual(self.get_status('stranger', 'DELETE', f'{API}/users/anonymous', None, login), 204)
         self.assertEqual(self.get_status('stranger', *WRITE), 401)
-        wait_for('the sender is reported', lambda: ELSEWHERE in self.list_problems(login).get('LoginMissing', ''))
+        wait_for('the sender is reported', lambda: ELSEWHERE in self.list_problems(login).get(('PasswordRefused', 'anonymous'), ''))
         self.make_data_older()  # as on a member that is upgraded later
         self.server.start()
         self.assertEqual(self.get_status('stranger', *WRITE), 401)

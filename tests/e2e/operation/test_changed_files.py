@@ -36,8 +36,7 @@ class Scene(unittest.TestCase):
 
     def wait_for_problems(self, *expected):
         def list_problems():
-            return {(p['name'], p['subject']) for p in self.server.get('/cluster/status')['problem-list']
-                    if p['name'] in ('ReloadFails', 'LoadFails')}
+            return {p['subject'] for p in self.server.get('/cluster/status')['problem-list'] if p['name'] == 'LoadFails'}
         wait_for(f'the problems {expected}', lambda: list_problems() == set(expected), NOTICE_S, every=0.5)
 
     def check_that_an_outage_pages(self):
@@ -64,7 +63,7 @@ class Secrets(Scene):
         self.server.tls = ssl._create_unverified_context()
         self.server.start()
         publish(self.folder, first | {'tls.crt': second['tls.crt']})
-        self.wait_for_problems(('ReloadFails', 'HTTPS certificate'))
+        self.wait_for_problems('HTTPS certificate')
         self.assertEqual(read_certificate(), first['tls.crt'])
         publish(self.folder, second)
         self.wait_for_problems()
@@ -79,7 +78,7 @@ class Secrets(Scene):
         self.server.start().post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'post', 'options': {'endpoint': 'pager'}})
         self.server.define('cpu', make_task(90).split('\n')[1])
         secret.write_text('\n')
-        self.wait_for_problems(('ReloadFails', 'configuration'))
+        self.wait_for_problems('configuration')
         self.check_that_an_outage_pages()
         secret.write_text('X-Key: second\n')
         self.wait_for_problems()
@@ -108,7 +107,7 @@ class LoadDirectory(Scene):
         self.wait_for_tasks(cpu='enabled', idle='enabled')
         shutil.rmtree(self.folder / 'tasks')
         self.write({'handlers/page.yaml': '', 'tasks/cpu.tick': ''})
-        self.wait_for_problems(('ReloadFails', 'load directory'), ('LoadFails', ''))
+        self.wait_for_problems('list of loaded files', 'load directory')
         self.wait_for_tasks(cpu='enabled', idle='enabled')
         self.check_that_an_outage_pages()
         del self.files['tasks/idle.tick']

@@ -19,7 +19,7 @@ static void check_anonymous(const struct kap_api *api, int64_t now_ns)
     for (size_t i = 0; i < n; i++)
         kap_buf_addf(&permissions, "%s%s", i ? ", " : "", names[i]);
     (void)kap_guests_list(api->guests, KAP_GUEST_ACCEPTED, now_ns, &callers);
-    kap_problem_raise(KAP_PROBLEM_API_IS_OPEN, KAP_STR(""),
+    kap_problem_raise(KAP_PROBLEM_TOKENS_MISSING, KAP_STR("accepted"),
                       "everybody has the permissions of the user anonymous (%s); callers without credentials within a "
                       "day, since this member's start: %s",
                       permissions.p, callers.n ? callers.p : "none");
@@ -41,13 +41,13 @@ void kap_problems_check_guests(const struct kap_api *api)
     const int64_t refused_for_ns = kap_guests_list(api->guests, KAP_GUEST_LOCKED_OUT, now_ns, &locked_out);
     (void)kap_guests_list(api->guests, KAP_GUEST_STRANGER, now_ns, &strangers);
     if (locked_out.n)
-        kap_problem_raise(KAP_PROBLEM_LOGIN_MISSING, KAP_STR(""),
+        kap_problem_raise(KAP_PROBLEM_PASSWORD_REFUSED, KAP_STR(KAP_ANONYMOUS),
                           "points, alerts or pings from %s are refused, because they have no credentials",
                           locked_out.p);
     if (refused_for_ns >= ALERT_AFTER_REFUSALS_NS)
-        kap_problem_limit_delay(KAP_PROBLEM_LOGIN_MISSING, KAP_STR(""), 0);
+        kap_problem_limit_delay(KAP_PROBLEM_PASSWORD_REFUSED, KAP_STR(KAP_ANONYMOUS), 0);
     if (strangers.n)
-        kap_problem_raise(KAP_PROBLEM_STRANGER_REFUSED, KAP_STR(""),
+        kap_problem_raise(KAP_PROBLEM_TOKENS_MISSING, KAP_STR("refused"),
                           "points, alerts or pings from %s are refused, because they have no credentials that work",
                           strangers.p);
     kap_guests_each_refused_sender(api->guests, now_ns, report_refused_sender);

@@ -106,7 +106,9 @@ static void on_unreached_alerts(void *ctx, const struct kap_unreached_alerts *u)
         return;
     }
     if (u->why == KAP_UNREACHED_FILTERED) {
-        kap_problem_raise(KAP_PROBLEM_ALERTS_FILTERED, u->topic, "%s", text.p);
+        const struct failures *all = ctx;
+        const char *subject = kap_arena_printf(all->arena, "routing of the topic %.*s", KAP_STR_ARG(u->topic));
+        kap_problem_raise(KAP_PROBLEM_DEFINITION_SUSPECT, kap_str(subject), "%s", text.p);
         return;
     }
     const struct kap_str subject = kap_str(make_subject(ctx, u->topic, u->name));
@@ -151,7 +153,8 @@ static void raise_unusable_handler(void *ctx, struct kap_str topic, struct kap_s
 {
     struct failures *all = ctx;
     if (all->nunusable++ < UNUSABLE_MAX)
-        kap_problem_raise(KAP_PROBLEM_HANDLER_UNUSABLE, kap_str(make_subject(all, topic, id)),
+        kap_problem_raise(KAP_PROBLEM_DEFINITION_SUSPECT,
+                          kap_str(kap_arena_printf(all->arena, "handler %s", make_subject(all, topic, id))),
                           "handler %.*s of topic %.*s cannot work: %s", KAP_STR_ARG(id), KAP_STR_ARG(topic), reason);
 }
 
