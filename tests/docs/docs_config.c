@@ -7,6 +7,7 @@
 #include "config/section.h"
 #include "server/registry.h"
 #include "alerts/handlers/handlers.h"
+#include "summary.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -89,6 +90,66 @@ static void put_row(struct kap_buf *b, const struct kap_prop *p, const void *ele
     kap_buf_adds(b, p->secret ? " (secret) |\n" : " |\n");
 }
 
+/* The keys that many sections have, and that the page describes only once. A key is one of them if it has the `name`,
+ * and its description has the `beginning`. `prop` is the first such key. */
+static struct common_key {
+    const char *name, *beginning;
+    const struct kap_prop *prop;
+} common_keys[] = {
+    { "id", "Name that scrapers use" },
+    { "global", "All alerts" },
+    { "state-changes-only", "With global" },
+    { "ssl-ca", "PEM file" },
+    { "ssl-cert", "PEM file" },
+    { "ssl-key", "PEM file" },
+    { "ssl-server-name", "Host name" },
+    { "insecure-skip-verify", "Do not verify" },
+};
+
+/* The place where the page has a key of a section. */
+enum place { IN_TABLE, IN_INTRODUCTION, IN_COMMON_KEYS, IN_IGNORED_KEYS };
+
+/* An `enabled` that only says to use the section needs no row. A key with a common name stays in its section's table if it has a default or a description of its own. */
+static enum place place_key(const struct kap_prop *p, const void *element)
+{
+    KAP_AUTO_BUF struct kap_buf value = { 0 };
+    if (strstr(p->doc, KAP_CONFIG_UNUSED))
+        return IN_IGNORED_KEYS;
+    value_of(&value, p, element);
+    if (strcmp(p->option, "enabled") == 0 && kap_str_is(kap_buf_str(&value), "false") &&
+        kap_str_has_prefix(kap_str(p->doc), KAP_STR("Use ")))
+        return IN_INTRODUCTION;
+    if (!kap_str_is(kap_buf_str(&value), "\"\"") && !kap_str_is(kap_buf_str(&value), "false"))
+        return IN_TABLE;
+    for (struct common_key *key = common_keys; key < common_keys + KAP_COUNT(common_keys); key++) {
+        if (strcmp(key->name, p->option) != 0 || !kap_str_has_prefix(kap_str(p->doc), kap_str(key->beginning)))
+            continue;
+        key->prop = key->prop ? key->prop : p;
+        return strcmp(key->prop->doc, p->doc) == 0 ? IN_COMMON_KEYS : IN_TABLE;
+    }
+    return IN_TABLE;
+}
+
+/* Writes the section's keys of one place as a paragraph that begins with `label`, or nothing if it has none. */
+static void put_key_names(struct kap_buf *b, const struct kap_section *s, const void *element, enum place place,
+                          const char *label)
+{
+    const size_t start = b->n;
+    for (const struct kap_prop *p = s->props; p->kind != KAP_PROP_END; p++)
+        if (p->option && place_key(p, element) == place)
+            kap_buf_addf(b, "%s`%s`%s", b->n == start ? label : ", ", p->option, p->secret ? " (secret)" : "");
+    kap_buf_adds(b, b->n == start ? "" : ".\n");
+}
+
+static void put_common_keys(struct kap_buf *b)
+{
+    kap_buf_adds(b, "\n# Common keys\n\nThese keys mean the same in all sections that list them. By default they are "
+                    "empty or `false`.\n\n| key | |\n|---|---|\n");
+    for (size_t i = 0; i < KAP_COUNT(common_keys); i++)
+        if (common_keys[i].prop)
+            kap_buf_addf(b, "| `%s` | %s |\n", common_keys[i].name, common_keys[i].prop->doc);
+}
+
 static void put_page_section(struct kap_buf *b, const struct kap_section *s)
 {
     KAP_AUTO_FREE void *element = new_element(s);
@@ -98,13 +159,22 @@ static void put_page_section(struct kap_buf *b, const struct kap_section *s)
     else
         kap_buf_adds(b, "Top level");
     kap_buf_addf(b, "\n\n%s", s->doc);
+    for (const struct kap_prop *p = s->props; p->kind != KAP_PROP_END; p++)
+        if (p->option && place_key(p, element) == IN_INTRODUCTION)
+            kap_buf_addf(b, " Needs `%s = true`.", p->option);
     if (s->page)
         kap_buf_addf(b, " See [%s](../%s).", s->page, s->page);
     kap_buf_adds(b, s->is_overridable ? " (at run time)" : "");
-    kap_buf_adds(b, "\n\n| key | default | |\n|---|---|---|\n");
-    for (const struct kap_prop *p = s->props; p->kind != KAP_PROP_END; p++)
-        if (p->option)
-            put_row(b, p, element);
+    kap_buf_addc(b, '\n');
+    const size_t table_start = b->n;
+    for (const struct kap_prop *p = s->props; p->kind != KAP_PROP_END; p++) {
+        if (!p->option || place_key(p, element) != IN_TABLE)
+            continue;
+        kap_buf_adds(b, b->n == table_start ? "\n| key | default | |\n|---|---|---|\n" : "");
+        put_row(b, p, element);
+    }
+    put_key_names(b, s, element, IN_COMMON_KEYS, "\n[Common keys](#common-keys): ");
+    put_key_names(b, s, element, IN_IGNORED_KEYS, "\nAccepted without effect: ");
 }
 
 /* --- the sample --- */
@@ -191,8 +261,9 @@ static void put_handler(struct kap_buf *page, struct kap_buf *sample, const stru
     if (!t->config_props)
         return;
     snprintf(link, sizeof link, "handlers/%s.md", t->kind);
+    KAP_AUTO_FREE char *summary = copy_first_sentence(t->doc);
     const struct kap_section s = { .name = t->section ? t->section : t->kind,
-                                   .doc = t->doc,
+                                   .doc = summary,
                                    .page = link,
                                    .size = t->config_size,
                                    .init = t->config_init,
@@ -214,6 +285,7 @@ static void put_all(struct kap_buf *page, struct kap_buf *sample)
     put_part(page, sample, "Alert handlers");
     for (const struct kap_handler_type *const *t = kap_handler_types; *t; t++)
         put_handler(page, sample, *t);
+    put_common_keys(page);
 }
 
 static bool read_file(const char *path, struct kap_buf *out)

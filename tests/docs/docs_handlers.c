@@ -3,14 +3,18 @@
  *     docs_handlers DOCS            writes DOCS/handlers/KIND.md and the list of them
  *     docs_handlers DOCS --check    fails when a page is not what it should be
  *
- * What no table says, an example above all, stands in DOCS/handlers/parts/KIND.md and becomes the end of the page;
- * parts/README.md is the beginning of the list. */
+ * What no table says, such as an example, is written by hand at the end of a page, below the line HAND_WRITTEN. The
+ * README is written by hand above the heading LIST_HEADING. */
 #include "base/memory/mem.h"
 #include "lang/pipeline/bind.h"
 #include "alerts/handlers/handlers.h"
+#include "summary.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+
+#define HAND_WRITTEN "\n<!-- hand-written -->\n"
+#define LIST_HEADING "\n## All handlers\n"
 
 static const char *docs;
 static bool check_only;
@@ -43,12 +47,22 @@ static void put_file(const char *path, const struct kap_buf *text)
         fclose(f);
 }
 
-static void put_part(struct kap_buf *b, const char *name)
+/* Copies the hand-written end of the page, if it has one. */
+static void keep_end(struct kap_buf *b, const char *path)
 {
-    KAP_AUTO_FREE char *path = kap_asprintf("%s/handlers/parts/%s.md", docs, name);
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    if (read_file(path, &text))
-        kap_buf_addf(b, "\n%.*s\n", KAP_STR_ARG(kap_str_trim(kap_buf_str(&text))));
+    KAP_AUTO_BUF struct kap_buf page = { 0 };
+    const char *end = read_file(path, &page) && page.p ? strstr(page.p, HAND_WRITTEN) : NULL;
+    kap_buf_adds(b, end ? end : "");
+}
+
+/* Copies the hand-written beginning of the README. */
+static void keep_introduction(struct kap_buf *b, const char *path)
+{
+    if (!read_file(path, b) || !b->p)
+        return;
+    const char *list = strstr(b->p, LIST_HEADING);
+    if (list)
+        b->n = (size_t)(list - b->p);
 }
 
 static void put_cell(struct kap_buf *b, const char *text)
@@ -128,7 +142,7 @@ static void put_page(const struct kap_handler_type *t)
     put_config(&b, t);
     put_options(&b, t);
     put_answers(&b, t);
-    put_part(&b, t->kind);
+    keep_end(&b, path);
     put_file(path, &b);
 }
 
@@ -141,16 +155,16 @@ int main(int argc, char **argv)
     docs = argv[1];
     check_only = argc > 2 && strcmp(argv[2], "--check") == 0;
     KAP_AUTO_BUF struct kap_buf list = { 0 };
-    kap_buf_adds(&list, "# Handlers\n");
-    put_part(&list, "README");
-    kap_buf_adds(&list, "\n## All handlers\n\n| Kind | |\n|---|---|\n");
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/handlers/README.md", docs);
+    keep_introduction(&list, path);
+    kap_buf_adds(&list, LIST_HEADING "\n| Kind | |\n|---|---|\n");
     for (const struct kap_handler_type *const *t = kap_handler_types; *t; t++) {
         put_page(*t);
         kap_buf_addf(&list, "| [%s](%s.md) | ", (*t)->kind, (*t)->kind);
-        put_cell(&list, (*t)->doc);
+        KAP_AUTO_FREE char *summary = copy_first_sentence((*t)->doc);
+        put_cell(&list, summary);
         kap_buf_adds(&list, " |\n");
     }
-    KAP_AUTO_FREE char *path = kap_asprintf("%s/handlers/README.md", docs);
     put_file(path, &list);
     return failures ? 1 : 0;
 }

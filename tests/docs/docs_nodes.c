@@ -18,6 +18,7 @@
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
+#include "summary.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -350,16 +351,11 @@ static void put_properties(struct kap_buf *b, const struct kap_node_type *t)
 
 static void put_handlers(struct kap_buf *b)
 {
-    kap_buf_adds(b, "\n## Handlers\n\nWhere the events go, beside the topic:\n\n| Handler | |\n|---|---|\n");
-    for (const struct kap_handler_type *const *h = kap_handler_types; *h; h++) {
-        if (!(*h)->method)
-            continue;
-        kap_buf_addf(b, "| `.%s", (*h)->method);
-        put_cell(b, (*h)->signature ? (*h)->signature : "()");
-        kap_buf_adds(b, "` | ");
-        put_cell(b, (*h)->doc ? (*h)->doc : "");
-        kap_buf_adds(b, " |\n");
-    }
+    kap_buf_adds(b, "\n## Handlers\n\nThese properties send the events to a service, besides the topic:\n\n");
+    for (const struct kap_handler_type *const *h = kap_handler_types; *h; h++)
+        if ((*h)->method)
+            kap_buf_addf(b, "- [`.%s%s`](../handlers/%s.md)\n", (*h)->method, (*h)->signature ? (*h)->signature : "()",
+                         (*h)->kind);
 }
 
 static void put_example(struct kap_buf *b, const struct kap_node_type *t, bool rewrite)
@@ -370,10 +366,10 @@ static void put_example(struct kap_buf *b, const struct kap_node_type *t, bool r
         fail(path, "every node has an example");
     } else {
         do_example(path, &x, rewrite);
-        kap_buf_addf(b, "\n## Example\n\n```javascript\n%.*s\n```\n\nOf the input\n\n```\n",
+        kap_buf_addf(b, "\n## Example\n\n```javascript\n%.*s\n```\n\nInput:\n\n```\n",
                      KAP_STR_ARG(kap_str_trim(x.script)));
         uncomment_all(b, kap_str_trim(x.input));
-        kap_buf_addf(b, "```\n\nit makes, seen at `%.*s`,\n\n```\n", KAP_STR_ARG(x.node));
+        kap_buf_addf(b, "```\n\nOutput of `%.*s`:\n\n```\n", KAP_STR_ARG(x.node));
         uncomment_all(b, x.output);
         kap_buf_adds(b, "```\n");
     }
@@ -425,7 +421,8 @@ int main(int argc, char **argv)
     for (size_t i = 0; i < n; i++) {
         put_page(sorted[i], rewrite);
         kap_buf_addf(&list, "| [%s](%s.md) | ", page_name(sorted[i]), page_name(sorted[i]));
-        put_cell(&list, sorted[i]->doc);
+        KAP_AUTO_FREE char *summary = copy_first_sentence(sorted[i]->doc);
+        put_cell(&list, summary);
         kap_buf_adds(&list, " |\n");
     }
     KAP_AUTO_FREE char *path = kap_asprintf("%s/nodes/README.md", docs);

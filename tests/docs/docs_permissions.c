@@ -127,18 +127,22 @@ static void check_marks(const char *owner, const struct kap_prop *p, bool may_ha
 static void put_props(struct kap_buf *host, struct kap_buf *hidden, const char *kind, const char *owner,
                       const struct kap_prop *props)
 {
-    size_t n = 0;
+    size_t n = 0, npaths = 0;
     for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
         const char *name = p->option ? p->option : p->name;
         check_marks(owner, p, strcmp(kind, "handler") != 0);
-        if (p->path_prefix)
-            kap_buf_addf(host, "| %s | `%s` | `%s`%s%s%s | `file_api` |\n", kind, owner, name,
-                         p->path_prefix[0] ? " with `" : "", p->path_prefix, p->path_prefix[0] ? "`" : "");
+        if (p->path_prefix && npaths++ == 0)
+            kap_buf_addf(host, "| %s | `%s` | `%s`", kind, owner, name);
+        else if (p->path_prefix)
+            kap_buf_addf(host, ", `%s`", name);
+        if (p->path_prefix && p->path_prefix[0])
+            kap_buf_addf(host, " with `%s`", p->path_prefix);
         if (kap_prop_is_hidden(p) && n++ == 0)
             kap_buf_addf(hidden, "| %s | `%s` | `%s`", kind, owner, name);
         else if (kap_prop_is_hidden(p))
             kap_buf_addf(hidden, ", `%s`", name);
     }
+    kap_buf_adds(host, npaths ? " | `file_api` |\n" : "");
     kap_buf_adds(hidden, n ? " |\n" : "");
 }
 
@@ -153,7 +157,7 @@ static void put_descriptors(struct kap_buf *b, const struct kap_config *config)
         "people and `/config`. Backtests need `file_api` for files that they read. `exec_api` includes `file_api`.\n"
         "User defined functions need `exec_api`, and a schedule whose calendar is a file needs `file_api`.\n"
         "A `url` needs its permission if the secrets that its section has at that time would go to another server.\n\n"
-        "| kind | name | option | permission |\n|---|---|---|---|\n");
+        "| kind | name | options | permission |\n|---|---|---|---|\n");
     for (const struct kap_node_type *const *t = kap_node_types; *t; t++)
         put_props(b, &hidden, "node", (*t)->name ? (*t)->name : (*t)->kind, (*t)->props);
     for (const struct kap_handler_type *const *t = kap_handler_types; *t; t++) {

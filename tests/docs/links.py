@@ -36,17 +36,15 @@ def problems() -> list[str]:
     for file in files:
         links = [(link, ROOT) for link in NAMED_PAGE.findall(file.read_text(errors='replace'))]
         if file.suffix == '.md':
-            # The text of a part is included in a page of the folder above it.
-            folder = file.parent.parent if file.parent.name == 'parts' else file.parent
             text = re.sub(r'`[^`\n]*`', '', prose(file))
-            links += [(link, folder) for link in re.findall(r'\]\(([^)\s]+)\)', text) if not re.match(r'[a-z]+:', link)]
+            links += [(link, file.parent) for link in re.findall(r'\]\(([^)\s]+)\)', text) if not re.match(r'[a-z]+:', link)]
         for link, folder in links:
             target = target_of(link, folder, file)
             if not target:
                 found.append(f'{file.relative_to(ROOT)}: {link} leads nowhere')
             elif file.name == 'README.md' and file.is_relative_to(ROOT / 'docs'):
                 linked.add(target)
-    pages = [f for f in (ROOT / 'docs').rglob('*.md') if f.parent.name != 'parts' and f != ROOT / 'docs/README.md']
+    pages = [f for f in (ROOT / 'docs').rglob('*.md') if f != ROOT / 'docs/README.md']
     return found + [f'{page.relative_to(ROOT)} is in no index' for page in pages if page not in linked]
 
 

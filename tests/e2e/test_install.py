@@ -44,7 +44,7 @@ class Install(unittest.TestCase):
         self.assertEqual([key for key in stop_sudo if (unit | drop_in).get(key, '') not in ('', 'no')], [])
 
     def test_links_lead_somewhere(self):
-        pages = [p for p in self.docs.rglob('*.md') if 'parts' not in p.parts]
+        pages = list(self.docs.rglob('*.md'))
         self.assertGreater(len(pages), 30)
         missing = []
         for page in pages:

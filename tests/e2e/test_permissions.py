@@ -116,7 +116,7 @@ class Permissions(unittest.TestCase):
     def test_programs_and_files(self):
         missing = str(self.folder / 'missing')
         handlers = {'exec': {'prog': '/bin/true'}, 'log': {'path': missing}}
-        rows = table('Programs and files')
+        rows = [[kind, name, option, who] for kind, name, options, who in table('Programs and files') for option in options.split(', ')]
         self.assertGreater(len(rows), 30)
         for kind, name, option, needs in rows:
             if kind == 'section':

@@ -76,9 +76,11 @@ def read_sections():
     """Yields the header, the keys and the secret keys of each section that has secrets."""
     page = (ROOT / 'docs/reference/configuration.md').read_text()
     for header, text in re.findall(r'(?ms)^## (\[\S+\])$(.*?)(?=^#|\Z)', page):
-        secrets = {*re.findall(r'(?m)^\| `(\S+)` .*\(secret\) \|$', text), *list_hidden_options('section').get(header.strip('[]'), ())}
+        secrets = {*re.findall(r'(?m)^\| `(\S+)` .*\(secret\) \|$', text), *re.findall(r'`(\S+)` \(secret\)[,.]', text),
+                   *list_hidden_options('section').get(header.strip('[]'), ())}
         if secrets:
-            yield header, re.findall(r'(?m)^\| `(\S+)` ', text), sorted(secrets)
+            outside_table = ' '.join(re.findall(r'(?m)(?:Needs |#common-keys\): |^Accepted without effect: )(`.*)', text))
+            yield header, re.findall(r'(?m)^\| `(\S+)` ', text) + re.findall(r'`([\w-]+)(?: = true)?`', outside_table), sorted(secrets)
 
 
 def format_toml(value):

@@ -31,7 +31,7 @@ const struct kap_prop kap_opsgenie_props[] = {
 };
 
 const struct kap_prop kap_opsgenie_config_props[] = {
-    KAP_CONFIG(BOOL, enabled, "enabled", "Use OpsGenie."),
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use this service."),
     KAP_SECRET(api_key, "api-key", "API key."),
     KAP_CONFIG(STRINGS, teams, "teams", "Teams that are notified."),
     KAP_CONFIG(STRINGS, recipients, "recipients", "Users that are notified."),
