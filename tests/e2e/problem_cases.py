@@ -929,9 +929,12 @@ def write_through_a_proxy(scene):
     first = scene.first
     scene.start()
     first.write = lambda lines, **options: first.request('POST', '/write?db=machine', lines, {'X-Forwarded-For': '192.0.2.7'})
-    scene.feed('m v=0')
+    feeder = scene.feed('m v=0')
     yield {}
     first.post('/users', {'name': 'anonymous', 'permissions': ['write_points']})
+    wait_for('the writer is accepted', lambda: [problem['subject'] for problem in scene.list_problems('TokensMissing')] == ['accepted'])
+    feeder.stop()
+    first.client('kapacitor', 'user', 'delete', 'anonymous')
 
 
 @case('TokensMissing_accepted', is_quick=True)

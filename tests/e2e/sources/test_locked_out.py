@@ -47,8 +47,9 @@ class LockedOut(unittest.TestCase):
         return result[1]
 
     def list_refusals(self):
+        """The user anonymous is left out. It stands for each local program without a valid login, such as this test."""
         problems = json.loads(self.first.request('GET', f'{API}/cluster/status', None, log_in('root:password'))[1])['problem-list']
-        return {p['subject']: p['text'].split('because ')[1] for p in problems if p['name'].endswith('Refused')}
+        return {p['subject']: p['text'].split('because ')[1] for p in problems if p['name'].endswith('Refused') and p['subject'] != 'anonymous'}
 
     def test_deleting_a_user_names_the_tokens_that_any_member_has_seen_and_their_senders_become_a_problem(self):
         self.start('a', 'b')
