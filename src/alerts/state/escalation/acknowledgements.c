@@ -388,11 +388,14 @@ static bool needs_page(struct kap_topics *ts, const struct incident *in, int64_t
 {
     for (size_t i = 0; i < in->n; i++) {
         const struct kap_group_member *m = &in->v[i];
-        /* A follower that sends for the leader may still have an acknowledgement that the leader has ended. */
-        const bool has_ended = m->entry->incident == KAP_INCIDENT_STALE;
+        /* A follower that sends for the leader may still have an acknowledgement that the leader has ended. And an
+         * alert that has ended while its page waited is paged all the same. */
+        const bool is_stale = m->entry->incident == KAP_INCIDENT_STALE;
+        if (is_stale && kap_nflog_is_pending(m->entry) && m->entry->requested_level != KAP_LEVEL_OK)
+            return true;
         if (kap_nflog_is_open(m->entry) && m->alert->level != KAP_LEVEL_OK &&
             (m->entry->incident != KAP_INCIDENT_PAGING || !pages_nobody(m)) &&
-            (has_ended || !kap_nflog_is_acknowledged(ts, m->alert, m->entry, wall_ns)))
+            (is_stale || !kap_nflog_is_acknowledged(ts, m->alert, m->entry, wall_ns)))
             return true;
     }
     return false;

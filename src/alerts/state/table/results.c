@@ -75,12 +75,14 @@ bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notificati
      * attempt must not change the row. */
     if (r && (is_list_changed || n->result != KAP_RESULT_RETRYING)) {
         kap_nflog_note_result(r, n);
-        if (!kap_row_is_at_rest(o) || may_have_lost_delivery(ts, o))
+        if (!kap_row_is_at_rest(o))
             kap_row_set_timer(ts, o, 0);
         kap_row_note_change(ts, o);
         if (r->destination.options && n->result != KAP_RESULT_RETRYING && !kap_nflog_is_grouped(o, r))
             kap_incident_note_result(ts, o, r, n);
     }
+    if (o && may_have_lost_delivery(ts, o))
+        kap_row_set_timer(ts, o, 0);
     kap_unlock(&ts->lock);
     return is_list_changed;
 }

@@ -735,7 +735,7 @@ TEST(the_event_follows_the_closing_of_its_incident_without_a_lease)
     struct kap_error err;
     assert_int_equal(kap_http_send_new(&http_type, &options, &env, ev, NULL, &send, &err), KAP_OK);
     send->event_request = send->out;
-    send->is_closing_incident = true;
+    send->closing = KAP_CLOSING_RUNS;
     assert_true(kap_http_send_again(send, &http_type, curl_easy_perform(send->easy)));
     assert_int_equal(curl_easy_perform(send->easy), CURLE_OK);
     assert_true(sink_wait(sink, 2));
