@@ -278,7 +278,7 @@ const char *kap_line_read(struct kap_line_parser *lp, struct kap_str text, bool 
             p++;
         if (p == end || *p == '\n')
             continue;
-        const char *next = kap_line_find_end(start, end);
+        const char *next = kap_line_find_end(start, end, more);
         if (more && next == end)
             return start;
         parse_line_slowly(lp, kap_strn(p, (size_t)(KAP_MAX(next, p) - p)));

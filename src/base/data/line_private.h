@@ -230,8 +230,8 @@ enum kap_status kap_line_parse_slow(struct kap_line_parser *lp, struct kap_str l
 /* Returns whether `key` is a valid measurement with tags. The space that ends it must follow in memory. */
 bool kap_line_is_valid_key(struct kap_str key);
 /* Returns the newline that ends the line starting at `p`, or `end`. A newline within a quoted field value or after a
- * backslash does not end the line. */
-const char *kap_line_find_end(const char *p, const char *end);
+ * backslash does not end the line, unless that value lacks its closing quote. `more` says that further text follows. */
+const char *kap_line_find_end(const char *p, const char *end, bool more);
 /* Converts a timestamp to nanoseconds, and fails if it is out of range. If `unit_ns` is 0, the unit is guessed. */
 enum kap_status kap_line_convert_time(int64_t units, int64_t unit_ns, int64_t *ret_ns, struct kap_error *err);
 

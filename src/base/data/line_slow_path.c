@@ -19,26 +19,50 @@
 /* The earliest valid timestamp, in nanoseconds. */
 #define TIME_MIN (INT64_MIN + 2)
 
-const char *kap_line_find_end(const char *p, const char *end)
+/* Returns the first quote from `p` on that is not escaped, or `end`. */
+static const char *find_quote(const char *p, const char *end)
 {
-    bool quoted = false, fields = false;
+    while (p < end && *p != '"')
+        p += *p == '\\' && p + 1 < end ? 2 : 1;
+    return p;
+}
+
+/* Returns whether a quote can close a string that began on an earlier line. Otherwise that string lacks its end, and
+ * the quote opens a value of a later line: no separator follows it, or it follows '=' and the next quote does not. */
+static bool can_close_string(const char *quote, const char *end)
+{
+    const char *after = quote + 1;
+    if (after == end)
+        return true;
+    if (*after != ',' && *after != ' ' && *after != '\r' && *after != '\n')
+        return false;
+    if (quote[-1] != '=')
+        return true;
+    const char *next = find_quote(after, end);
+    return next == end || next[-1] == '=' || memchr(after, '\n', (size_t)(next - after));
+}
+
+const char *kap_line_find_end(const char *p, const char *end, bool more)
+{
+    bool fields = false;
     size_t equals = 0, commas = 0;
-    for (; p < end; p++) {
+    for (; p < end && *p != '\n'; p++) {
         if (*p == '\\') {
             if (++p == end)
                 break;
             continue;
         }
-        if (*p == ' ')
-            fields = true;
-        if (fields && !quoted && *p == '=')
-            equals++;
-        else if (fields && !quoted && *p == ',')
-            commas++;
-        else if (fields && *p == '"' && equals > commas)
-            quoted = !quoted;
-        else if (*p == '\n' && !quoted)
-            break;
+        fields |= *p == ' ';
+        equals += fields && *p == '=';
+        commas += fields && *p == ',';
+        if (*p != '"' || equals <= commas)
+            continue;
+        const char *quote = find_quote(p + 1, end), *newline = memchr(p, '\n', (size_t)(quote - p));
+        if (quote == end)
+            return newline && !more ? newline : end;
+        if (newline && !can_close_string(quote, end))
+            return newline;
+        p = quote;
     }
     return p;
 }

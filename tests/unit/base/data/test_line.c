@@ -533,6 +533,29 @@ TEST_WITH(test_bad_lines_are_left_out, set_up, tear_down)
     kap_line_batch_done(&b);
 }
 
+#define UNCLOSED "unable to parse 'm s=\"x': unbalanced quotes"
+
+TEST_WITH(an_unclosed_quote_costs_only_its_own_line, set_up, tear_down)
+{
+    static const char *const later_texts[] = { "ok", "", " 12", ",a=b", "a\nb", "=" };
+    same("m s=\"x\nm v=1i 1\nm v=2i 2\n", "n", "m|v:int=1|1\nm|v:int=2|2\n" UNCLOSED);
+    same("m s=\"x\r\nm v=1i 1\r\nm s=\"x\r\nm v=2i 2", "n", "m|v:int=1|1\nm|v:int=2|2\n" UNCLOSED "\n" UNCLOSED);
+    same("m s=\"C:\\\" 1\nm v=1i 1", "n", "m|v:int=1|1\nunable to parse 'm s=\"C:\\\" 1': unbalanced quotes");
+    same("# a=\"\nm v=1i 1", "n", "m|v:int=1|1\n");
+    for (size_t i = 0; i < KAP_COUNT(later_texts); i++) {
+        KAP_AUTO_FREE char *body = kap_asprintf("m s=\"x\nm v=1i 1\nm s=\"%s\" 2\nm v=3i 3\n", later_texts[i]);
+        KAP_AUTO_FREE char *want = kap_asprintf("m|v:int=1|1\nm|s:string=%s|2\nm|v:int=3|3\n" UNCLOSED, later_texts[i]);
+        same(body, "n", want);
+    }
+}
+
+TEST_WITH(the_lines_within_a_closed_string_are_no_points, set_up, tear_down)
+{
+    same("m s=\"a\nm v=1i 1\nYQ==\",t=\"b\n=\" 2\nm t=\"c\" 3", "n",
+         "m|s:string=a\nm v=1i 1\nYQ==|t:string=b\n=|2\nm|t:string=c|3\n");
+    same("m s=\"a\nm v=1i 1\n\" x", "n", "unable to parse 'm s=\"a\nm v=1i 1\n\" x': bad timestamp");
+}
+
 /* The message names as many as it has room for, each whole, and counts the others. */
 TEST_WITH(test_many_bad_lines, set_up, tear_down)
 {
