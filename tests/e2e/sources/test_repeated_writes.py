@@ -13,7 +13,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, wait_delivered, wait_for, wait_settled  # noqa: E402
 from problem_scene import edit_config  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -192,6 +192,34 @@ class Deadman(Base):
         time.sleep(2.4)
         self.resume()
         self.expect_only_the_dead_host(0.7)
+
+
+class Senders(Base):
+    def test_only_the_job_and_the_alert_that_stopped_in_a_pause_are_reported(self):
+        def send(name):
+            ends = time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(time.time() + 8))
+            self.assertEqual(self.server.request('POST', f'/kapacitor/v1/alerts/ping/{name}')[0], 204)
+            self.assertEqual(self.server.request('POST', '/api/v2/alerts', [{'labels': {'alertname': name}, 'endsAt': ends}])[0], 200)
+
+        def report():
+            send('alive')
+            return len(sink.all()) >= 4
+        self.start()
+        sink = Sink()
+        self.addCleanup(sink.close)
+        self.server.post('/alerts/topics/alertmanager/handlers', {'id': 'hook', 'kind': 'post', 'options': {'url': sink.url}})
+        for name in 'alive', 'dead':
+            self.server.request('PUT', f'/kapacitor/v1/alerts/heartbeats/{name}', {'interval': '8s', 'topic': 'alertmanager'})
+            send(name)
+        wait_settled([self.server])
+        wait_delivered([self.server])
+        self.pause()
+        time.sleep(9)
+        self.resume()
+        time.sleep(1.5)
+        wait_for('the notifications', report, 40, every=0.5)
+        self.assertEqual(sorted((d.event['id'], d.event['level']) for d in sink.all()),
+                         [('alive', 'CRITICAL'), ('dead', 'CRITICAL'), ('dead', 'OK'), ('heartbeat:dead', 'CRITICAL')])
 
 
 if __name__ == '__main__':

@@ -6,8 +6,8 @@
  * statement.
  *
  * An *absence* is a time in which another member may be running, but is out of reach. It may receive statements then
- * that this member lacks. The server's own downtime has the same effect. This file records both, and delays conclusions
- * accordingly. statements.h applies the rule when the members meet again.
+ * that this member lacks. The server's own downtime or pause has the same effect. This file records them, and delays
+ * conclusions accordingly. statements.h applies the rule when the members meet again.
  *
  * Threads: the driver's thread. The caller holds the lock of the topics, except where noted. */
 #ifndef KAP_ALERTS_STATE_ABSENCE_H
@@ -33,6 +33,8 @@ struct kap_absence {
     int64_t started_ns;
     /* The start and the end of the latest absence, or 0. The end is INT64_MAX while the absence lasts. */
     int64_t from_ns, until_ns;
+    /* The end of the latest pause of this server, or 0. The second field is monotonic, and identifies that pause. */
+    int64_t resumed_ns, resumed_mono_ns;
 };
 
 /* --- For the driver, without the lock --- */
@@ -46,6 +48,11 @@ void kap_topics_note_presence(struct kap_topics *ts);
 
 /* --- For the table --- */
 
+/* Records that this server did not listen between these wall-clock times. The caller must not hold the lock. */
+void kap_absence_note_pause(struct kap_topics *ts, int64_t from_ns, int64_t until_ns);
+/* Calls kap_absence_note_pause() if the server's process was paused since the previous call (base/time/pauses.h). */
+void kap_absence_follow_pauses(struct kap_topics *ts);
+
 static inline bool kap_absence_lasts(const struct kap_absence *a)
 {
     return a->until_ns == INT64_MAX;
@@ -53,11 +60,12 @@ static inline bool kap_absence_lasts(const struct kap_absence *a)
 
 /* Returns whether a statement that was made at `time_ns` has waited at a member that has only returned since. */
 bool kap_absence_has_delayed(const struct kap_topics *ts, int64_t time_ns);
-/* Returns until when the sender of an open firing may repeat it after the latest absence. While the absence lasts, that
- * time keeps moving. Returns 0 if there has been no absence, or if the alert is about the server itself. */
+/* Returns until when the sender of an open firing may repeat it after the latest absence or pause. While the absence
+ * lasts, that time keeps moving. Returns 0 if there has been neither, or if the alert is about the server itself. */
 int64_t kap_absence_get_grace_end(const struct kap_topics *ts, const struct kap_active_alert *o,
                                   const struct kap_alert_source *firing);
-/* Returns when an open firing expires. That is later than its sender has said if it fell due during an absence. */
+/* Returns when an open firing expires. That is later than its sender has said if it fell due during an absence or
+ * pause. */
 int64_t kap_absence_get_expiry(const struct kap_topics *ts, const struct kap_active_alert *o,
                                const struct kap_alert_source *firing);
 /* Returns true if the row must not be reconciled yet. This applies for some seconds after a start without the other

@@ -557,10 +557,40 @@ void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_st
             postpone_run(&h, rule, step, arena);
             continue;
         }
+        if (h.rule->postponed_until_ns)
+            ((struct kap_heartbeat_rule *)rule)->postponed_until_ns += step->by_ns;
         const int64_t by_ns = h.last_ns ? kap_clock_step_get_shift(step, h.last_ns) : 0;
         if (by_ns)
             set_last_time(h.last_id, read_message(ts, KAP_STR(KAP_PINGS_TOPIC), h.last_id, arena).p, h.last_ns + by_ns,
                           effects);
+    }
+}
+
+/* A job whose ping falls due during a pause, or within its length after it, gets the same time as after a start. A
+ * further pause adds only its own length, so that a server which keeps being paused still reports a dead job. */
+static void postpone_for_pause(const struct heartbeat *h, struct kap_heartbeat_rule *rule, int64_t from_ns,
+                               int64_t until_ns, struct kap_arena *arena)
+{
+    const int64_t due_ns = get_due_time(h, from_ns, arena), pause_ns = until_ns - from_ns;
+    const int64_t latest_ns = until_ns + KAP_MIN(rule->wait_ns, KAP_REPOST_GRACE_NS);
+    if (!h->last_ns || h->alert || due_ns <= from_ns || due_ns >= latest_ns)
+        return;
+    if (due_ns == rule->postponed_until_ns)
+        rule->postponed_until_ns = KAP_MIN(due_ns + pause_ns, latest_ns);
+    else if (due_ns <= until_ns + pause_ns)
+        rule->postponed_until_ns = latest_ns;
+}
+
+void kap_heartbeats_note_pause(struct kap_topics *ts, int64_t from_ns, int64_t until_ns)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_str name;
+    void *rule;
+    for (size_t i = 0; kap_map_next(ts->table.heartbeats, &i, &name, &rule);) {
+        if (rule == &deleted_rule)
+            continue;
+        const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
+        postpone_for_pause(&h, rule, from_ns, until_ns, arena);
     }
 }
 

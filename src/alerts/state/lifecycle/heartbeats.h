@@ -33,7 +33,7 @@ struct kap_heartbeat_rule {
     struct kap_cron *cron;
     struct kap_tz *zone;
     struct kap_str cron_text, zone_name;
-    /* After a step of the clock over a run, its ping is not overdue before this time. Only the leader sets it. */
+    /* After a pause of this server, or a step of the clock over a run, no ping is overdue before this time. */
     int64_t postponed_until_ns;
     /* The topic, level and message of the alert. An empty message selects the default. */
     struct kap_str topic, message;
@@ -107,6 +107,8 @@ void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev,
 /* Moves the time from which each heartbeat's interval counts by a step of the clock (clock_steps.h), on the leader. The
  * runs of a cron expression keep their times, but one that the step has passed gets its grace time. */
 void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_step *step, struct kap_effects *effects);
+/* Gives more time to the jobs whose pings may have come while this server did not listen, between these times. */
+void kap_heartbeats_note_pause(struct kap_topics *ts, int64_t from_ns, int64_t until_ns);
 /* Returns whether the row has the last ping of a declared heartbeat, so that it must be kept however old it is. */
 bool kap_heartbeats_need_row(const struct kap_topics *ts, struct kap_str topic, struct kap_str id);
 /* Frees all heartbeats, and the table's map of them. */

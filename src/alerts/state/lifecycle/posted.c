@@ -112,8 +112,10 @@ static int64_t get_new_expiry(const struct kap_topics *ts, const struct kap_acti
 static bool begins_after_all_firings(const struct kap_active_alert *o, const struct kap_post *p)
 {
     const bool was_repeated = is_clearly_before(o->timestamps.began_ns, o->state->time_ns);
-    /* A post without a start may follow one that is still on its way. */
-    const int64_t begins_ns = p->starts_ns ? p->starts_ns : KAP_MAX(p->ev->time_ns, 0) - KAP_REPOST_GRACE_NS;
+    /* A post without a start may follow one that is still on its way. An alert has begun by the arrival of its post,
+     * whatever its sender's clock says. */
+    const int64_t begins_ns = p->starts_ns ? KAP_MIN(p->starts_ns, p->ev->time_ns)
+                                           : KAP_MAX(p->ev->time_ns, 0) - KAP_REPOST_GRACE_NS;
     for (size_t i = 0; i < o->nsources; i++) {
         const struct kap_alert_source *s = &o->sources[i];
         const bool has_kept_start = s->time_ns && s->time_ns < o->state->time_ns - SENDER_LAG_NS;

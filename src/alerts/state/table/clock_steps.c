@@ -103,6 +103,7 @@ static void move_local_times(struct kap_alert_table *table, int64_t by_ns)
     (void)move_time(&table->inherited_until_ns, by_ns);
     (void)move_time(&table->keeps_ended_until_ns, by_ns);
     (void)move_time(&table->absence.started_ns, by_ns);
+    (void)move_time(&table->absence.resumed_ns, by_ns);
     (void)move_time(&table->absence.from_ns, by_ns);
     if (!kap_absence_lasts(&table->absence))
         (void)move_time(&table->absence.until_ns, by_ns);
@@ -113,7 +114,7 @@ static void move_local_times(struct kap_alert_table *table, int64_t by_ns)
 /* Only this thread changes the offset and `is_leader`, so reading them needs no lock. A pause of the thread between the
  * readings would look like a step, so such readings are skipped. A leader that may not decide leaves the step to a
  * later call. */
-int64_t kap_clock_steps_follow(struct kap_topics *ts, bool decides)
+static int64_t follow_step(struct kap_topics *ts, bool decides)
 {
     struct kap_alert_table *table = &ts->table;
     const int64_t mono_ns = kap_clock_mono(ts->opts.clock), wall_ns = kap_clock_wall(ts->opts.clock);
@@ -137,5 +138,13 @@ int64_t kap_clock_steps_follow(struct kap_topics *ts, bool decides)
         table->keeps_ended_until_ns = wall_ns + KAP_MIN(by_ns, KAP_LISTED_ENDED_S * KAP_S);
     kap_unlock(&ts->lock);
     kap_effects_run(ts, &effects);
+    return wall_ns;
+}
+
+/* Pauses come second, so that one which precedes the returned time is not missed. */
+int64_t kap_clock_steps_follow(struct kap_topics *ts, bool decides)
+{
+    const int64_t wall_ns = follow_step(ts, decides);
+    kap_absence_follow_pauses(ts);
     return wall_ns;
 }

@@ -259,6 +259,41 @@ WORLD_TEST(a_job_has_two_minutes_to_ping_after_the_downtime_of_the_server)
     SENT(w, "");
 }
 
+static void pause_server(struct world *w, int64_t for_ns)
+{
+    w->now_ns += for_ns;
+    kap_absence_note_pause(leader(w), w->now_ns - for_ns, w->now_ns);
+}
+
+WORLD_TEST(a_pause_of_the_server_delays_only_the_pings_that_it_may_have_lost)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    ping_at(w, w->now_ns);
+    pause_server(w, 10 * KAP_MINUTE);
+    expect_after(w, 50 * KAP_MINUTE, "log:CRITICAL");
+    ping_at(w, w->now_ns);
+    SENT(w, "log:OK");
+    pause_server(w, 2 * KAP_HOUR);
+    advance(w, KAP_MINUTE);
+    ping_at(w, w->now_ns);
+    pause_server(w, 2 * KAP_HOUR);
+    step_clock(w, -5 * KAP_HOUR);
+    expect_after(w, 2 * KAP_MINUTE, "log:CRITICAL");
+}
+
+WORLD_TEST(a_server_that_keeps_being_paused_reports_a_dead_job)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    ping_at(w, w->now_ns);
+    for (int i = 0; i < 3; i++) {
+        pause_server(w, KAP_HOUR);
+        advance(w, 30 * KAP_S);
+    }
+    expect_after(w, 30 * KAP_S, "log:CRITICAL");
+}
+
 WORLD_TEST(a_job_that_stops_pages_in_time_while_members_are_absent)
 {
     add_handler(w, "log", "");

@@ -378,6 +378,20 @@ WORLD_TEST(a_delayed_expiry_does_not_swallow_the_next_outage)
     SENT(w, "log:CRITICAL");
 }
 
+WORLD_TEST(a_sender_has_time_to_repeat_an_alert_that_expires_in_a_pause_of_the_server)
+{
+    add_handler(w, "log", "");
+    for (int i = 0; i < 2; i++) {
+        post_expiring(w, KAP_MINUTE);
+        w->now_ns += 90 * KAP_S;
+        kap_absence_note_pause(leader(w), w->now_ns - 90 * KAP_S, w->now_ns);
+        advance(w, KAP_MINUTE - KAP_S);
+    }
+    SENT(w, "log:CRITICAL");
+    advance(w, 2 * KAP_S);
+    SENT(w, "log:OK");
+}
+
 /* A script reports each failure of a job with a single post, and the job fails every 15 minutes. */
 static void check_single_posts_during_absence(struct world *w, bool has_start)
 {
