@@ -142,9 +142,12 @@ static enum kap_status read_alert(const struct kap_api *api, const struct admiss
         return kap_fail(err, KAP_EINVAL, "the labels of an alert are an object");
     json_object_foreach(labels, name, v)
     {
-        if (!json_is_string(v))
+        if (json_is_null(v)) /* Go reads it as an empty text. */
+            json_object_set_new(labels, name, json_string(""));
+        else if (!json_is_string(v))
             return kap_fail(err, KAP_EINVAL, "the label \"%s\" is no text", name);
-        nlabels += json_string_length(v) > 0;
+        else
+            nlabels += json_string_length(v) > 0;
     }
     if (nlabels == 0)
         return kap_fail(err, KAP_EINVAL, "at least one label pair required");
@@ -212,7 +215,9 @@ static enum kap_status submit_alert(const struct kap_api *api, struct admission 
     if (st == KAP_OK && precedes_end_by_user(api, alert.event, now_ns)) {
         limits->is_outdated = true;
     } else if (st == KAP_OK && !repeats_ended_alert(api, &alert, now_ns)) {
-        kap_expired_posts_check(alert.event, alert.starts_ns, alert.ends_ns, kap_clock_mono(api->clock));
+        if (limits->rq)
+            kap_expired_posts_check(limits->rq, alert.event, alert.starts_ns, alert.ends_ns,
+                                    kap_clock_mono(api->clock));
         kap_command_post(alert.event, alert.starts_ns, alert.ends_ns, &command);
         kap_alerts_send_command(api->alerts, kap_buf_str(&command));
     }
@@ -254,6 +259,14 @@ static enum kap_status submit_forwarded_event(const struct kap_api *api, const j
 static bool is_forwarded(const json_t *json)
 {
     return json_object_get(json_object_get(json, KAP_CELL_KEY), "number");
+}
+
+/* Go ignores the case of a member's name, so a sender whose structs have no tags may write "Labels". */
+static void normalize_member_names(json_t *alerts)
+{
+    static const char *const names[] = { "labels", "annotations", "startsAt", "endsAt", "generatorURL" };
+    for (size_t i = 0; i < json_array_size(alerts); i++)
+        kap_json_name_members(json_array_get(alerts, i), names, KAP_COUNT(names));
 }
 
 /* Checks that all alerts have the member "labels", as Alertmanager's OpenAPI document requires, before any is
@@ -330,7 +343,8 @@ static void submit_and_respond(const struct kap_api *api, struct kap_request *rq
 static void post_alerts(void *ctx, struct kap_request *rq)
 {
     const struct kap_str body = kap_request_body(rq);
-    json_auto_t *alerts = json_loadb(body.p, body.n, 0, NULL);
+    /* Alertmanager ignores what follows the list, and takes null for an empty one. */
+    json_auto_t *alerts = json_loadb(body.p, body.n, JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK, NULL);
     KAP_AUTO_BUF struct kap_buf problem = { 0 };
     const struct kap_api *api = ctx;
     if (!alerts)
@@ -339,7 +353,8 @@ static void post_alerts(void *ctx, struct kap_request *rq)
         kap_cluster_input_note_offered_alerts(api->cluster_input);
     if (kap_api_is_waiting(api, true, &problem)) {
         kap_alertmanager_refuse_invalid(rq, 503, 503, problem.p);
-    } else if (json_is_array(alerts)) {
+    } else if (json_is_array(alerts) || json_is_null(alerts)) {
+        normalize_member_names(alerts);
         if (check_required_members(rq, alerts))
             submit_and_respond(ctx, rq, alerts);
     } else if (alerts) {

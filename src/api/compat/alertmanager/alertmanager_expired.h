@@ -6,7 +6,10 @@
 
 #include "alerts/state/events/event.h"
 
+struct kap_request;
+
 /* Examines a post with its `startsAt` and `endsAt`, and raises or ends the problem PostsExpired for its sender. */
-void kap_expired_posts_check(const struct kap_event *ev, int64_t starts_ns, int64_t ends_ns, int64_t mono_ns);
+void kap_expired_posts_check(const struct kap_request *rq, const struct kap_event *ev, int64_t starts_ns,
+                             int64_t ends_ns, int64_t mono_ns);
 
 #endif

@@ -108,6 +108,17 @@ static const char *find_missing_member(const json_t *given, struct kap_arena *ar
     return NULL;
 }
 
+/* Go ignores the case of a member's name, so a client may write "Matchers". */
+static void normalize_member_names(json_t *silence)
+{
+    static const char *const names[] = { "id", "matchers", "startsAt", "endsAt", "createdBy", "comment" };
+    static const char *const matcher_names[] = { "name", "value", "isRegex", "isEqual" };
+    kap_json_name_members(silence, names, KAP_COUNT(names));
+    const json_t *matchers = json_object_get(silence, "matchers");
+    for (size_t i = 0; i < json_array_size(matchers); i++)
+        kap_json_name_members(json_array_get(matchers, i), matcher_names, KAP_COUNT(matcher_names));
+}
+
 /* Parses and validates the body of the request, and returns a new reference to it. Returns NULL after responding with
  * an error. */
 static json_t *read_body(struct kap_request *rq)
@@ -116,6 +127,7 @@ static json_t *read_body(struct kap_request *rq)
     const struct kap_str body = kap_request_body(rq);
     KAP_AUTO_BUF struct kap_buf problem = { 0 };
     json_t *given = json_loadb(body.p, body.n, 0, NULL);
+    normalize_member_names(given);
     const char *missing = body.n ? find_missing_member(given, kap_request_arena(rq), &code)
                                  : "silence in body is required";
     if (json_is_object(given) && !missing)
