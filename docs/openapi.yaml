@@ -16,8 +16,8 @@ info:
     Parameters of a query and members of a body that are not described are ignored, as in Kapacitor 1.5, except where a 400 is
     described for them.
 
-    A request that changes something may have the header Idempotency-Key, with any unique text. The same user can then repeat it
-    unchanged on any member, and it raises, escalates or hands over an alert, or creates a silence or an override, only once.
+    A request that changes something may have the header Idempotency-Key, with any unique text. If the same user repeats it
+    on any member, it takes effect once. Status 422 means that the key needs replacing. Senders' routes ignore the header.
 servers:
 - {url: 'http://localhost:9092'}
 security:

@@ -26,7 +26,8 @@ struct kap_client {
     char release[16];   /* The server's release, such as "0.7.0", if a response has named one of ours. */
     bool has_token;     /* The requests have a bearer token. */
     bool has_response;  /* The server has responded to a request that is not streamed. */
-    char key[65];       /* The Idempotency-Key. The server combines it with each request's path and body. */
+    char key[65];       /* The common start of each request's Idempotency-Key, or "" if none is sent. */
+    json_t *key_uses;   /* An object with the number of requests so far for each method and path. */
 };
 
 /* Returns an allocated copy of the URL without trailing slashes and without a trailing /kapacitor/v1. Each request adds
@@ -71,6 +72,7 @@ enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_cli
     c->query = kap_strndup(query.p, query.n);
     c->base = make_base_url(kap_str_trim(kap_strn(url, n)));
     kap_uuid_new(c->key);
+    c->key_uses = json_object();
     c->curl = curl_easy_init();
     if (c->curl == NULL) {
         kap_client_free(c);
@@ -119,6 +121,25 @@ enum kap_status kap_client_set_idempotency_key(struct kap_client *c, const char 
     return KAP_OK;
 }
 
+void kap_client_omit_idempotency_key(struct kap_client *c)
+{
+    c->key[0] = '\0';
+}
+
+/* Appends the header Idempotency-Key. The server allows one request for each key, but a command may make several. So
+ * the key also names the request's method and path, and its number among those. The query and the body are left out:
+ * they may depend on the present state, and the server must then refuse the repetition of the command. */
+static struct curl_slist *add_key_header(struct kap_client *c, const char *method, const char *path,
+                                         struct curl_slist *headers)
+{
+    KAP_AUTO_FREE char *action = kap_asprintf("%s %.*s", method, (int)strcspn(path, "?"), path);
+    KAP_AUTO_FREE char *hash = kap_asprintf("%016llx", (unsigned long long)kap_str_hash(kap_str(action)));
+    const json_int_t number = json_integer_value(json_object_get(c->key_uses, hash)) + 1;
+    json_object_set_new(c->key_uses, hash, json_integer(number));
+    KAP_AUTO_FREE char *header = kap_asprintf("Idempotency-Key: %s-%s-%lld", c->key, hash, (long long)number);
+    return curl_slist_append(headers, header);
+}
+
 void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns)
 {
     c->timeout_ms = timeout_ns > 0 ? (long)KAP_MIN(KAP_MAX(timeout_ns / KAP_MS, 1), INT32_MAX) : 0;
@@ -131,6 +152,7 @@ void kap_client_free(struct kap_client *c)
         return;
     if (c->curl)
         curl_easy_cleanup(c->curl);
+    json_decref(c->key_uses);
     kap_free(c->base);
     kap_free(c->public_url);
     kap_free(c->query);
@@ -345,6 +367,8 @@ static enum kap_status report_timeout(const struct kap_client *c, struct kap_err
 /* Adds to the error of a request that the server may have carried it out, and how to repeat it. */
 static enum kap_status report_unknown_outcome(const struct kap_client *c, struct kap_error *err)
 {
+    if (!c->key[0])
+        return kap_wrap(err, "the outcome is unknown; repeat the command on any member");
     return kap_wrap(err, "the outcome is unknown; repeat the command with -idempotency-key %s on any member", c->key);
 }
 
@@ -368,9 +392,8 @@ static enum kap_status send_request(struct kap_client *c, const char *method, co
     struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
     headers = curl_slist_append(headers, "X-Kapacitor-Validation: skip"); /* See receive_header(). */
     const bool may_change = strcmp(method, "GET") != 0;
-    KAP_AUTO_FREE char *key_header = kap_asprintf("Idempotency-Key: %s", c->key);
-    if (may_change)
-        headers = curl_slist_append(headers, key_header);
+    if (may_change && c->key[0])
+        headers = add_key_header(c, method, path, headers);
     build_url(c, path, &url);
     kap_http_url(c->curl, kap_buf_str(&url));
     curl_easy_setopt(c->curl, CURLOPT_CUSTOMREQUEST, method);

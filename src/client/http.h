@@ -29,6 +29,9 @@ void kap_client_set_login(struct kap_client *c, const char *name, const char *pa
 /* Replaces the random Idempotency-Key that the client sends with all requests that may change something. The error of
  * such a request names the key if its outcome is unknown. Fails unless `key` has 1 to 64 letters, digits and '-'. */
 enum kap_status kap_client_set_idempotency_key(struct kap_client *c, const char *key, struct kap_error *err);
+/* Sends no further Idempotency-Key. This is for a command that compares with the server and sends only what differs, so
+ * that its repetition makes other requests. */
+void kap_client_omit_idempotency_key(struct kap_client *c);
 /* Sets the time limit of each request. For kap_client_follow() and kap_client_follow_post() it limits only connecting,
  * and for kap_client_download() also the time without data. The default, 0, means no limit. */
 void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns);

@@ -4,6 +4,7 @@
 
 #include "api/v1/edits.h"
 #include "api/v1/plan/page_effects.h"
+#include "api/v1/repeated_requests.h"
 #include "api/v1/resource.h"
 #include "api/v1/accounts/users.h"
 #include "api/v1/validation.h"
@@ -113,5 +114,6 @@ void kap_api_add_routes(struct kap_httpd *h, const struct kap_api *api)
     kap_httpd_add(h, kap_routes_crashes, api->crashes);
     kap_httpd_add(h, kap_routes_influxdb, (void *)(uintptr_t)api);
     kap_httpd_on_overload(h, kap_write_report_overload, (void *)(uintptr_t)api);
+    kap_httpd_set_runner(h, kap_api_run_request_once, (void *)(uintptr_t)api);
     kap_httpd_set_warning_fn(h, get_change_warning, api->cluster);
 }

@@ -1024,6 +1024,7 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
     if (definitions_read(dir, &wanted, &err) != KAP_OK)
         return kap_program_report_error(&err);
     options.prune |= options.prune_all;
+    kap_client_omit_idempotency_key(c);
     struct apply_run r = { .is_plan = options.plan,
                            .prunes = options.prune,
                            .prints_markdown = options.markdown,

@@ -253,7 +253,7 @@ const struct kap_route kap_routes_session[] = {
       "password current-password" },
     { "POST", "/login", login, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE, 65536, NULL,
       "name password stay-signed-in" },
-    { "POST", "/login/renew", renew_login, KAP_FOR_ACCOUNTS | KAP_ROUTE_NO_AUDIT, 65536 },
+    { "POST", "/login/renew", renew_login, KAP_FOR_ACCOUNTS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_REPEATABLE, 65536 },
     { "POST", "/logout", logout, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 65536 },
     { "GET", "/me", show_me, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0 },
     { 0 },

@@ -112,6 +112,10 @@ enum kap_route_flags {
     KAP_FOR_RESPONDERS = 1 << 18,
     /* Users with any permission, but not with a token, which could otherwise renew itself. */
     KAP_FOR_ACCOUNTS = 1 << 19,
+    /* Running a request twice does no harm, so its Idempotency-Key is ignored (api/v1/repeated_requests.h). */
+    KAP_ROUTE_REPEATABLE = 1 << 20,
+    /* The response has a secret that the server has made, and so is not kept for a repetition of the request. */
+    KAP_ROUTE_SHOWS_SECRET = 1 << 21,
     /* Users who may post alerts and pings. Without KAP_FOR_API, read-only users may not call even a GET route. */
     KAP_FOR_SENDERS = 1 << 24,
     /* Users with the permission to take backups. */
@@ -173,6 +177,8 @@ enum kap_access { KAP_ACCESS_GRANTED, KAP_ACCESS_REFUSED, KAP_ACCESS_DEFERRED };
 typedef enum kap_access (*kap_access_check_fn)(void *ctx, struct kap_request *rq, bool may_wait);
 /* Sets the access check. Without one, every request has the rights of an admin. Call it before kap_httpd_start(). */
 void kap_httpd_set_access_check(struct kap_httpd *h, kap_access_check_fn fn, void *ctx);
+/* Sets a function that is called instead of each handler, and may call it. Call this before kap_httpd_start(). */
+void kap_httpd_set_runner(struct kap_httpd *h, kap_route_fn fn, void *ctx);
 /* Sets the callback that supplies warnings. Call it before kap_httpd_start(). */
 void kap_httpd_set_warning_fn(struct kap_httpd *h, kap_warning_fn fn, void *ctx);
 /* Is called, on any thread, for each write that is refused because the server is overloaded. `is_thread_behind` means
@@ -350,8 +356,11 @@ bool kap_request_has_missed_response(const struct kap_request *rq);
 /* Returns the time since the request began to arrive, by the monotonic clock. */
 int64_t kap_request_age_ns(const struct kap_request *rq);
 /* Returns how long ago the complete request reached this machine, or 0 if that was less than a second ago. Unlike the
- * age, this includes the time that it has waited in its socket while the process was suspended. */
+ * age, this includes the time that it has waited in its socket while the process was suspended. For a retry it
+ * counts from the first attempt. */
 int64_t kap_request_get_delay_ns(const struct kap_request *rq);
+/* Returns whether an earlier attempt with the same Idempotency-Key has arrived, and is not known to have succeeded. */
+bool kap_request_is_retry(const struct kap_request *rq);
 /* Returns the part of the request's age that it has waited in the admission queue for writes (api/http/admission.h). */
 int64_t kap_request_get_queued_ns(const struct kap_request *rq);
 /* Returns whether the client has closed the connection, or its sending side. Returns false once the response is being

@@ -1,7 +1,7 @@
-/* Derives the IDs of what a request creates from its header Idempotency-Key. A repetition of the request then creates
- * the same thing on any member, even if the first member carries it out later, and no member has to store the key.
+/* Derives the IDs of what a request creates from its user, path, body and header Idempotency-Key. Two attempts then
+ * create the same thing, even if they run on members that are cut off from each other. Otherwise the second attempt
+ * does not run at all (api/v1/repeated_requests.h).
  *
- * The ID also depends on the user, the path and the body, so a key that is used again for something else loses no page.
  * The functions only read their arguments. */
 #ifndef KAP_API_HTTP_IDEMPOTENCY_H
 #define KAP_API_HTTP_IDEMPOTENCY_H

@@ -66,8 +66,15 @@ int64_t kap_request_age_ns(const struct kap_request *rq)
 
 int64_t kap_request_get_delay_ns(const struct kap_request *rq)
 {
+    if (kap_request_is_retry(rq))
+        return rq->retried_after_ns + kap_request_age_ns(rq);
     const int64_t delay_ns = rq->connection ? kap_connection_get_data_age(rq->connection) : 0;
     return delay_ns >= KAP_S ? delay_ns : 0;
+}
+
+bool kap_request_is_retry(const struct kap_request *rq)
+{
+    return rq->retried_after_ns > 0;
 }
 
 int64_t kap_request_get_queued_ns(const struct kap_request *rq)

@@ -43,6 +43,10 @@ struct kap_request {
     size_t nquery;
     /* When the request began, in nanoseconds by the wall clock and by the monotonic clock. */
     int64_t start_wall, start_mono;
+    /* How long before this request its first attempt arrived, or 0 unless kap_request_is_retry() holds. */
+    int64_t retried_after_ns;
+    /* The handler has not run, because an earlier attempt has succeeded (api/v1/repeated_requests.h). */
+    bool is_replayed;
     struct kap_str user;
     /* The result of the checks of origin, credentials and permissions. */
     enum { ACCESS_UNDECIDED, ACCESS_GRANTED, ACCESS_REFUSED } access;

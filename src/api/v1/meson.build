@@ -9,6 +9,7 @@ sources += files(
     'path_segments.c',
     'ping_outcome.c',
     'posted_limits.c',
+    'repeated_requests.c',
     'resource.c',
     'scripts.c',
     'senders.c',

@@ -21,6 +21,7 @@ static const char *const order[] = {
     "console/alert_take",
     "console/figures",
     "alertmanager/expired",
+    "v1/repeated_requests",
     "v1/problem_tasks",
     "v1/activity_known",
     "v1/backtest_process:turn",

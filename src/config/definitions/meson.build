@@ -10,6 +10,7 @@ sources += files(
     'overrides.c',
     'retirements.c',
     'references.c',
+    'request_records.c',
     'sender_logins.c',
     'sessions.c',
     'silence_files.c',

@@ -114,6 +114,7 @@ void users_entry_free(struct entry *e)
     kap_free(e->db);
     kap_free(e->user);
     kap_free(e->owner);
+    kap_free(e->request);
     kap_free(e->password_digest);
     json_decref(e->token);
     OPENSSL_cleanse(e, sizeof *e);
@@ -139,6 +140,7 @@ static enum kap_status parse_entry(void *ctx, struct kap_str id, struct kap_str 
     e->owner = copy_string_member(json, "owner");
     e->password_digest = copy_string_member(json, "made-with");
     e->link_key = copy_string_member(json, "key");
+    e->request = copy_string_member(json, "request");
     e->token = json_incref(json_object_get(json, "token"));
     e->acknowledged = (uint32_t)json_integer_value(json_object_get(json, "taken"));
     e->silenced = (uint32_t)json_integer_value(json_object_get(json, "silenced"));
@@ -198,6 +200,9 @@ static void encode_entry(const struct entry *e, struct kap_buf *out)
     }
     if (e->link_key) {
         kap_json_member_cstr(&j, "key", e->link_key);
+    }
+    if (e->request) {
+        kap_json_member_cstr(&j, "request", e->request);
     }
     if (e->acknowledged || e->silenced) {
         kap_json_member_u64(&j, "taken", e->acknowledged);

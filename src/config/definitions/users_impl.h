@@ -1,6 +1,6 @@
-/* The internals shared by users.c, tokens.c, sessions.c and action_links.c. All four keep their data as entries of one
- * map in struct kap_users. Each entry is stored as a definition of the kind KAP_DEFINITION_USER, so that every member
- * of the cluster has it.
+/* The internals shared by users.c, tokens.c, sessions.c, action_links.c and request_records.c. All keep their data as
+ * entries of one map in struct kap_users. Each entry is stored as a definition of the kind KAP_DEFINITION_USER, so that
+ * every member of the cluster has it.
  *
  * The prefix of the ID determines what an entry is, and which fields it uses. User names cannot contain ':', so they
  * never collide.
@@ -14,6 +14,7 @@
  *   _ses:DIGEST  a login session             user, password_digest, until_s, is_renewable
  *   _key:NUMBER  a key for action links      link_key, until_s
  *   _ans:ALERT   use counts of action links  acknowledged, silenced, until_s
+ *   _req:HASHES  the record of a request     request, until_s
  *   _src:NAME    the file of a definition    none, because sources.c reads it from the store */
 #ifndef KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
 #define KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
@@ -34,6 +35,8 @@ struct entry {
     char *user, *password_digest;
     /* The secret that signs action links, in base64url. */
     char *link_key;
+    /* The text of a request's record (request_records.h). */
+    char *request;
     /* The attributes of a named token (tokens.c). */
     json_t *token;
     int64_t last_used_ns;
@@ -44,7 +47,7 @@ struct entry {
     int64_t replaced_ns, overlap_end_ns;
     /* How often action links have changed the acknowledgement of an alert, and how often they have silenced it. */
     uint32_t acknowledged, silenced;
-    /* Unix time at which a session, key, use count or extension expires; 0 for other entries. */
+    /* Unix time at which a session, key, use count, extension or record expires; 0 for other entries. */
     int64_t until_s;
     /* The entry exists only in the memory of this member, and not in the store. */
     bool is_unstored;

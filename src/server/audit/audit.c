@@ -175,7 +175,8 @@ static bool should_record_request(const struct kap_request *rq)
 {
     const unsigned never = KAP_ROUTE_NO_AUDIT | KAP_FOR_READERS | KAP_FOR_WRITERS | KAP_FOR_LOGIN | KAP_FOR_LINKS;
     const bool reads = strcmp(rq->method, "GET") == 0 || strcmp(rq->method, "HEAD") == 0;
-    return rq->route && rq->status / 100 == 2 && !(rq->route->flags & never) && (!reads || rq->route->audit);
+    return rq->route && rq->status / 100 == 2 && !rq->is_replayed && !(rq->route->flags & never) &&
+           (!reads || rq->route->audit);
 }
 
 /* Appends a line "NAME: VALUE" without secrets for each of the blank-separated `names` that has a value. The values

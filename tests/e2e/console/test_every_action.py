@@ -29,7 +29,6 @@ class Action:
     prepare: tuple = ()  # The steps that fill in its form.
     given: Callable | None = None  # What must be on the server first.
     repeated: tuple = ()  # The texts after a repetition, if they differ.
-    repeated_changes: dict | None = None  # The facts after a repetition, for the actions that the manual says are done again.
     is_refused_at_once: bool = False  # A repetition fails before it asks for a confirmation.
     undo: bool = False
     rival: Callable | None = None  # What ben does between ann's last look at the screen and her click.
@@ -183,6 +182,7 @@ def count_members(site):
 ALERT, INCIDENT, HANDLER = '/alerts/ops/mem:db-1', '/?filter=team%3Ddb&fold=INCIDENT', '/notifications?topic=lab&handler=hook'
 CONFIRM = '.prompt .primary'
 CONFLICT, UNKNOWN = ('Somebody else has changed',), ('The outcome is unknown',)
+SHOWN_ONCE = ('has been carried out already', 'shown only once')
 NTFY = [{'kind': 'ntfy', 'options': {'topic': topic}} for topic in 'ab']
 AWAY = call('POST', '/oncall/absences', {'person': 'ann', 'to': datetime.datetime.fromtimestamp(time.time() + 86400, datetime.UTC).isoformat()})
 TOKEN = call('POST', '/tokens', {'name': 'ci', 'permissions': ['read_api']}, 'ann')
@@ -194,8 +194,7 @@ ACTIONS = {
         rival=take('db-1'), rival_says=('ben is on', 'acknowledged by ben'), spoils_undo=take('db-1')),
     'acknowledge_an_incident': Action(
         INCIDENT, ('Acknowledge 6 alerts',), ('You acknowledged 6 alerts', 'are included if they match the filter', '6 of 12 alerts are open and match'),
-        set_alerts('taken by ann'), undo=True, repeated=UNKNOWN + ('acknowledged by ann',),
-        rival=take('db-0'), rival_says=('You acknowledged 5 alerts',), rival_changes=set_alerts('taken by ann', DB[1:])),
+        set_alerts('taken by ann'), undo=True, rival=take('db-0'), rival_says=('You acknowledged 5 alerts',), rival_changes=set_alerts('taken by ann', DB[1:])),
     'take_over': Action(
         ALERT, ('Take over',), ('acknowledged by ann', 'cannot be undone'), set_alerts('taken by ann', ['db-1']), given=take('db-1')),
     'add_a_note': Action(
@@ -235,7 +234,7 @@ ACTIONS = {
         spoils_undo=define_silence('09:00')),
 
     'add_a_rule': Action(
-        '/new?form=script', ('Save and enable',), ('load runs.',), {'rule load': 'enabled'}, prepare=(('.rule-name input', 'load'), 'Save'), repeated=UNKNOWN,
+        '/new?form=script', ('Save and enable',), ('load runs.',), {'rule load': 'enabled'}, prepare=(('.rule-name input', 'load'), 'Save'),
         rival=call('POST', '/tasks', {'id': 'load', 'script': MEMORY}), rival_says=('Not saved.', 'already exists')),
     'change_a_rule': Action(
         '/rules/mem/edit', ('[aria-label=Review] .actions .primary',), ('mem is saved', 'var limit = 95'), {'limit': '95.0'},
@@ -243,7 +242,7 @@ ACTIONS = {
         rival=set_limit('70.0'), rival_says=('ben saved another version', 'Yours is not saved'), spoils_undo=set_limit('70.0')),
     'restore_a_version': Action(
         '/rules/mem/versions?version=1', ('Use version 1 again',), ('mem is as it was in version 1', '3 versions'), {'limit': '90.0'}, given=set_limit('80.0'),
-        repeated=UNKNOWN + ('3 versions',), undo=True, rival=set_limit('70.0'), rival_says=('Nothing was changed', 'by ben'), spoils_undo=set_limit('70.0')),
+        undo=True, rival=set_limit('70.0'), rival_says=('Nothing was changed', 'by ben'), spoils_undo=set_limit('70.0')),
     'disable_a_rule': Action(
         '/rules/mem', ('Disable…', ('.prompt input', 'mem'), CONFIRM), ('mem is disabled.', 'Enable'), {'rule mem': 'disabled'}),
     'enable_a_rule': Action(
@@ -254,25 +253,25 @@ ACTIONS = {
         given=call('POST', '/tasks', {'id': 'idle', 'script': MEMORY})),
 
     'add_a_handler': Action(
-        '/notifications?new=lab', ('Only save',), ('hook is saved', 'team=db'), {'handler lab/hook': 'team=db'}, repeated=UNKNOWN,
-        prepare=(('url', 'SINK'), ('id', 'hook'), ('match', 'team=db')), rival=define_handler('team=web'), rival_says=('already exists',)),
+        '/notifications?new=lab', ('Only save',), ('hook is saved', 'team=db'), {'handler lab/hook': 'team=db'}, prepare=(('url', 'SINK'), ('id', 'hook'), ('match', 'team=db')),
+        rival=define_handler('team=web'), rival_says=('already exists',)),
     'change_a_handler': Action(
         HANDLER, ('Save',), ('hook is saved', 'host=a'), {'handler lab/hook': 'host=a'}, given=define_handler('team=db'), prepare=(('match', 'host=a'),),
         repeated=UNKNOWN, rival=define_handler('team=web', 'PUT', '/hook'), rival_says=CONFLICT),
     'delete_a_handler': Action(
         HANDLER, ('Delete…', CONFIRM), ('hook is deleted',), {'handler lab/hook': None}, given=define_handler('team=db'), prepare=(('match', ''),),
-        repeated=UNKNOWN, rival=define_handler('team=web', 'PUT', '/hook'), rival_says=CONFLICT),
+        rival=define_handler('team=web', 'PUT', '/hook'), rival_says=CONFLICT),
     'send_a_dead_letter': Action(
         '/notifications', ('Send 1 again',), ('1 notification sent again',), {'dead letters': None, 'sent to hook': 1}, given=make_dead_letter,
-        repeated=('already sent or removed',), rival=delete_dead_letter, rival_says=('0 notifications sent again',)),
+        rival=delete_dead_letter, rival_says=('0 notifications sent again',)),
     'discard_a_dead_letter': Action('/notifications', ('Discard…', CONFIRM), ('1 notification discarded',), {'dead letters': None}, given=make_dead_letter),
 
     'add_a_heartbeat': Action(
         '/heartbeats?new=yes', ('Save',), ('backup was saved', '1 heartbeat'), {'heartbeat backup': '5h'}, prepare=(('id', 'backup'), ('interval', '5h')),
-        repeated=UNKNOWN, rival=define_heartbeat('9h'), rival_says=CONFLICT),
+        rival=define_heartbeat('9h'), rival_says=CONFLICT),
     'change_a_heartbeat': Action(
         '/heartbeats?edit=backup', ('Save',), ('backup was saved', 'after 2h'), {'heartbeat backup': '2h'}, given=define_heartbeat('5h'),
-        prepare=(('interval', '2h'),), repeated=UNKNOWN, rival=define_heartbeat('9h'), rival_says=CONFLICT),
+        prepare=(('interval', '2h'),), rival=define_heartbeat('9h'), rival_says=CONFLICT),
     'delete_a_heartbeat': Action(
         '/heartbeats?edit=backup', ('Delete…', CONFIRM), ('backup is deleted',), {'heartbeat backup': None}, given=define_heartbeat('5h'),
         prepare=(('message', ''),), rival=define_heartbeat('9h'), rival_says=CONFLICT),
@@ -282,7 +281,7 @@ ACTIONS = {
         rival=call('POST', '/oncall/people', {'id': 'eva', 'contacts': NTFY}),
         rival_says=('eva is saved',), rival_changes={'contacts of eva': 3}),
     'add_a_login': Action(
-        '/oncall', ('Save',), ('eva can sign in',), {'login eva': True}, prepare=('Login for eva…', ('login-password', 'another-secret')), repeated=UNKNOWN),
+        '/oncall', ('Save',), ('eva can sign in',), {'login eva': True}, prepare=('Login for eva…', ('login-password', 'another-secret'))),
     'add_a_person': Action(
         '/oncall', ('Save',), ('dan is saved',), {'contacts of dan': 1}, prepare=('New person or contact…', ('id', 'dan'), ('kind', 'post'), ('url', 'SINK'))),
     'delete_a_contact': Action(
@@ -299,7 +298,7 @@ ACTIONS = {
         rival=lambda site: site.define_schedule('lab', 'ben'), rival_says=('There is a schedule lab already',)),
     'delete_a_schedule': Action(
         '/oncall', ('Delete…', CONFIRM), ('lab is deleted',), {'on call in lab': None}, given=lambda site: site.define_schedule('lab', 'eva'),
-        prepare=('Change the schedule lab',), repeated=UNKNOWN, rival=lambda site: site.define_schedule('lab', 'ben'), rival_says=CONFLICT),
+        prepare=('Change the schedule lab',), rival=lambda site: site.define_schedule('lab', 'ben'), rival_says=CONFLICT),
     'change_a_schedule': Action(
         '/oncall', ('Save',), ('db is saved',), {'repeat of db': 'never'}, prepare=('Change the schedule db', ('repeat', 'never')), repeated=UNKNOWN,
         rival=lambda site: site.define_schedule('db', 'ann', repeat='5h'), rival_says=CONFLICT),
@@ -312,12 +311,12 @@ ACTIONS = {
     'end_a_cover': Action('/oncall', ('End eva’s turn', CONFIRM), ('The cover has ended',), {'on call in db': 'ann', 'overrides': None}, given=COVER),
 
     'add_a_token': Action(
-        '/account', ('Create token',), ('The token ci is shown only now',), {'tokens': 1}, prepare=(('name', 'ci'), ('permission', 'read_api')), repeated=UNKNOWN),
+        '/account', ('Create token',), ('The token ci is shown only now',), {'tokens': 1}, prepare=(('name', 'ci'), ('permission', 'read_api')), repeated=SHOWN_ONCE),
     'extend_a_token': Action('/account', ('Extend ci…', ('.prompt input', '200d'), CONFIRM), ('ci is valid for 200d',), {}, given=TOKEN),
     'revoke_a_token': Action('/account', ('Revoke ci…', CONFIRM), ('ci is revoked',), {'tokens': None}, given=TOKEN),
     'rotate_a_token': Action(
         '/account', ('Rotate ci…', CONFIRM), ('The token ci is shown only now', 'The old secret of ci'), {'tokens': 2}, given=keep_token,
-        more_facts=read_first_secret, repeated_changes={'tokens': 3}, rival=call('DELETE', '/tokens/ci?user=ann'), rival_says=('ann has no token "ci"',)),
+        more_facts=read_first_secret, repeated=SHOWN_ONCE, rival=call('DELETE', '/tokens/ci?user=ann'), rival_says=('ann has no token "ci"',)),
     'change_a_password': Action(
         '/account', ('Change password',), ('Your password is changed',), {'password of ann': 'her-new-secret'}, more_facts=read_password,
         prepare=(('current', PASSWORD), ('password', 'her-new-secret'), ('again', 'her-new-secret')), repeated=UNKNOWN,
@@ -326,15 +325,15 @@ ACTIONS = {
     'add_an_own_contact': Action(
         '/oncall', ('Save',), ('Your contact is saved', 'home@example.org'), {'contacts of ann': 3, 'mail of ann': ['ann@example.org', 'home@example.org']},
         given=make_responder, more_facts=read_own_mail, prepare=('New contact…', ('medium', 'mail'), ('recipient', 'home@example.org'), ('after', '1h')),
-        repeated=UNKNOWN, rival=replace_contacts_of_ann, rival_says=CONFLICT),
+        rival=replace_contacts_of_ann, rival_says=CONFLICT),
     'change_an_own_contact': Action(
         '/oncall', ('Save',), ('Your contact is saved', 'home@example.org'), {'mail of ann': ['home@example.org']},
         given=make_responder, more_facts=read_own_mail, prepare=('[aria-label^="Change ann/smtp"]', ('recipient', 'home@example.org')),
-        repeated=UNKNOWN, rival=replace_contacts_of_ann, rival_says=CONFLICT),
+        rival=replace_contacts_of_ann, rival_says=CONFLICT),
     'remove_an_own_contact': Action(
         '/oncall', ('Delete…', CONFIRM), ('Your contact is deleted',), {'contacts of ann': 1, 'mail of ann': []},
         given=make_responder, more_facts=read_own_mail, prepare=('[aria-label^="Change ann/smtp"]',),
-        repeated=UNKNOWN, rival=replace_contacts_of_ann, rival_says=CONFLICT),
+        rival=replace_contacts_of_ann, rival_says=CONFLICT),
     'swap_two_shifts': Action(
         '/oncall', ('Swap the shifts',), ('ann and eva have swapped',), {'on call in db': 'eva', 'next in db': ['ann'], 'overrides': 2},
         given=alternate_ann_and_eva, more_facts=read_next_shift, prepare=('.weeks li.active button', 'Two people swap'), undo=True,
@@ -347,10 +346,10 @@ ACTIONS = {
         rival_changes={'disk:db-1': None}),
     'send_a_test_message_to_a_handler': Action(
         '/rules/mem/edit', ('Send to probe',), ('probe accepted the test message',), {'test messages': 1}, given=define_tested_receivers,
-        more_facts=count_test_messages, prepare=('Send a test message…',), repeated_changes={'test messages': 2}),
+        more_facts=count_test_messages, prepare=('Send a test message…',)),
     'send_a_test_message_to_contacts': Action(
         '/oncall', ('Test eva’s contacts',), ('accepted the test message',), {'test messages': 1}, given=define_tested_receivers,
-        more_facts=count_test_messages, repeated_changes={'test messages': 2}),
+        more_facts=count_test_messages),
 
     'add_a_member': Action(
         '/cluster', ('Add a member…', ('.prompt input', 'SECOND'), CONFIRM), ('is a member.', 'All 2 members are online'), {'members': 2},
@@ -443,7 +442,7 @@ class Actions(console_site.Site):
         repetition = dataclasses.replace(action, submit=action.submit[:1]) if action.is_refused_at_once else action
         self.attempt(repetition, '', *action.repeated or action.says)
         self.browser.until('!pending.size && !document.body.innerText.includes("does not answer")', 10)
-        self.expect_facts('after the repetition', before, action.repeated_changes or action.changes)
+        self.expect_facts('after the repetition', before, action.changes)
 
     def check_second_user(self, action):
         self.begin(action)

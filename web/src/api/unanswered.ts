@@ -16,7 +16,8 @@ export function getUnanswered(name: string): string | undefined {
 
 const forgetUnanswered = (name: string): boolean => delete entries[name]
 
-/* Runs an action, and keeps `value` until its outcome is known. A refusal of a repetition says nothing about the first attempt. */
+/* Runs an action, and keeps `value` until its outcome is known. A refusal of a repetition says nothing about the first attempt,
+ * except for status 422, by which the server refuses all further ones. */
 export async function keepUntilAnswered<T>(name: string, value: string, action: () => Promise<T>): Promise<T> {
   const isRepetition = getUnanswered(name) === value
   entries[name] = [value, Date.now()]
@@ -25,7 +26,8 @@ export async function keepUntilAnswered<T>(name: string, value: string, action: 
     forgetUnanswered(name)
     return result
   } catch (error) {
-    if (!isRepetition && !(error as { isOutcomeUnknown?: boolean }).isOutcomeUnknown) forgetUnanswered(name)
+    const { status, isOutcomeUnknown } = error as { status?: number; isOutcomeUnknown?: boolean }
+    if (status === 422 || (!isRepetition && !isOutcomeUnknown)) forgetUnanswered(name)
     throw error
   }
 }

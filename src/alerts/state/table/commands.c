@@ -8,7 +8,6 @@
  * notification log. */
 #include "alerts/state/table/table_internal.h"
 
-#include "alerts/state/escalation/action_records.h"
 #include "alerts/state/escalation/contacts.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/group_event.h"
@@ -458,23 +457,15 @@ void kap_command_escalate(struct kap_str id, const struct kap_listed_escalation 
     kap_add_u64(out, from->step);
 }
 
-void kap_command_add_action(struct kap_str action, struct kap_buf *escalate)
-{
-    kap_add_str(escalate, action);
-}
-
 static void execute_escalate(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_active_alert *o = get_row(ts, r);
     const struct kap_str schedule = kap_get_bytes(r, "schedule");
     const uint64_t round = kap_get_u64(r, "round"), step = kap_get_u64(r, "step");
-    const struct kap_str action = r->in.n ? kap_get_bytes(r, "action") : KAP_STR("");
     struct kap_escalation *e = o && !r->bad ? kap_escalation_find(o, schedule) : NULL;
-    if (!e || e->round != round || e->step != step || kap_action_is_recorded(ts, action) ||
-        !kap_escalation_advance(ts, o, e, kap_clock_wall(ts->opts.clock)))
+    if (!e || e->round != round || e->step != step || !kap_escalation_advance(ts, o, e, kap_clock_wall(ts->opts.clock)))
         return;
     kap_effects_add_change(ts, effects, o);
-    kap_action_record(ts, action, effects);
 }
 
 /* --- Calls that nobody has answered --- */

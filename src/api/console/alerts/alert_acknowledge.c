@@ -32,7 +32,6 @@
 #include "base/memory/mem.h"
 #include "base/numbers/uuid.h"
 #include "config/definitions/silences.h"
-#include "alerts/state/escalation/action_records.h"
 #include "api/console/routes.h"
 #include "api/http/idempotency.h"
 #include "history/history.h"
@@ -71,8 +70,6 @@ struct targets {
     bool (*send_command)(const struct targets *t, const struct kap_listed_alert *a);
     /* The user who sends the commands. */
     struct kap_str by;
-    /* The ID that derives from the request's Idempotency-Key, or an empty string. */
-    kap_uuid request_id;
 };
 
 enum kap_status kap_alert_check_answers_count(const struct kap_api *api, struct kap_error *err)
@@ -309,29 +306,22 @@ static void record_escalation(const struct targets *t, const struct kap_listed_a
     kap_history_add_response(t->api->history, kap_str(text));
 }
 
-/* Sends a command for each escalation of the alert that has a further step. Returns false if none has, unless an
- * earlier attempt of the request has taken that step. */
+/* Sends a command for each escalation of the alert that has a further step. Returns false if none has. */
 static bool send_escalate_command(const struct targets *t, const struct kap_listed_alert *a)
 {
-    bool has_steps = false, is_sent = false;
+    bool is_sent = false;
     for (size_t i = 0; i < a->nescalations; i++) {
-        KAP_AUTO_BUF struct kap_buf command = { 0 }, action = { 0 };
+        KAP_AUTO_BUF struct kap_buf command = { 0 };
         const struct kap_listed_escalation *e = &a->escalations[i];
-        if (t->request_id[0])
-            kap_buf_addf(&action, "escalate:%s:%s:%s:%.*s", t->request_id, e->topic->s, e->schedule->s,
-                         KAP_STR_ARG(a->id));
-        const bool is_done = kap_topics_has_action(t->api->topics, kap_buf_str(&action));
-        has_steps |= is_done;
-        if (is_done || !kap_topics_can_escalate(t->api->topics, e))
+        if (!kap_topics_can_escalate(t->api->topics, e))
             continue;
         kap_command_escalate(a->id, e, &command);
-        kap_command_add_action(kap_buf_str(&action), &command);
         kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
         is_sent = true;
     }
     if (is_sent)
         record_escalation(t, a);
-    return has_steps || is_sent;
+    return is_sent;
 }
 
 /* Adds the alerts that the request's body names. Responds with an error and returns false if the body is invalid, or if
@@ -376,7 +366,10 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
     }
     alert_select_done(&s);
     if (good && t->nalerts == 0 && t->nchanged) {
-        kap_reply_error(t->rq, 503, "the alerts have changed while this request was waiting");
+        if (kap_request_is_retry(t->rq)) /* A further retry would fail too. */
+            kap_reply_error(t->rq, 422, "the alerts have changed since the first attempt at this request");
+        else
+            kap_reply_error(t->rq, 503, "the alerts have changed while this request was waiting");
         return false;
     }
     if (good && t->nalerts == 0 && must_be_open && !wants_no_data) {
@@ -586,7 +579,7 @@ static bool read_name(struct kap_request *rq, const json_t *body, struct kap_str
 
 /* Derives the ID of an acknowledgement from the user, the alerts and the time when they left OK. A client that repeats
  * its request, because the response was lost or on another member, thus gets the same silence instead of a second
- * one. The ID of a handover also depends on the request's key, which distinguishes a repetition from a reminder. */
+ * one. */
 static void derive_silence_id(const struct targets *t, struct kap_str by, const json_t *alerts, kap_uuid ret)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -601,41 +594,29 @@ static void derive_silence_id(const struct targets *t, struct kap_str by, const 
         kap_buf_add(&text, topic);
         kap_buf_add(&text, event);
     }
-    kap_buf_adds(&text, t->entry_flags.handed_by.n ? t->request_id : "");
     kap_derive_uuid(kap_buf_str(&text), ret);
 }
 
 /* A search for the time of a user's existing acknowledgement. */
 struct ack_time_search {
     struct kap_str by;
-    const char *id;  /* The ID that the acknowledgement must have, or NULL for any. */
     int64_t time_ns; /* When `by` acknowledged the alert, or 0 if that user has not. */
 };
 
 static void note_ack_time(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
     struct ack_time_search *search = ctx;
-    if (kap_str_eq(s->author, search->by) && (!search->id || kap_str_is(s->id, search->id)))
+    if (kap_str_eq(s->author, search->by))
         search->time_ns = s->created_ns;
 }
 
 /* Returns when the same user has already acknowledged the first of the alerts, or 0. A new acknowledgement keeps that
- * time, so that adding a note does not reset it. A handover gets a new time, which notifies its person again, unless it
- * repeats the request that has made the silence `id`. */
-static int64_t find_earlier_ack_time(const struct targets *t, struct kap_str by, const json_t *alerts, const char *id)
+ * time, so that adding a note does not reset it. A handover gets a new time, which notifies its person again. */
+static int64_t find_earlier_ack_time(const struct targets *t, struct kap_str by, const json_t *alerts)
 {
-    const json_t *first = json_array_get(alerts, 0);
-    const struct kap_row_name row = { kap_json_get_str(first, "topic"), kap_json_get_str(first, "event") };
     struct ack_time_search search = { .by = by };
-    struct kap_alert_timestamps timestamps;
-    if (t->entry_flags.handed_by.n == 0) {
-        find_acknowledgement(t, first, note_ack_time, &search);
-    } else if (t->request_id[0]) {
-        search.id = id;
-        (void)kap_topics_get_timestamps(t->api->topics, row, &timestamps);
-        (void)kap_silences_find_handover(kap_stored_silences_registry(t->api->silences), row.topic, row.id, &timestamps,
-                                         kap_clock_wall(t->api->clock), note_ack_time, &search);
-    }
+    if (t->entry_flags.handed_by.n == 0)
+        find_acknowledgement(t, json_array_get(alerts, 0), note_ack_time, &search);
     return search.time_ns;
 }
 
@@ -650,7 +631,7 @@ static json_t *make_acknowledgement(const struct targets *t, struct kap_str by, 
     for (size_t i = from; i < to; i++)
         json_array_append(entries, json_array_get(t->entries, i));
     derive_silence_id(t, by, entries, id);
-    const int64_t now_ns = kap_clock_wall(t->api->clock), earlier_ns = find_earlier_ack_time(t, by, entries, id);
+    const int64_t now_ns = kap_clock_wall(t->api->clock), earlier_ns = find_earlier_ack_time(t, by, entries);
     kap_time_rfc3339nano(&created, earlier_ns ? earlier_ns : now_ns);
     for (size_t i = 0; i < json_array_size(entries) && earlier_ns && t->has_raised_alert; i++)
         kap_json_set_time(json_array_get(entries, i), "confirmed", now_ns);
@@ -737,7 +718,6 @@ static void handle_acknowledge(void *ctx, struct kap_request *rq)
     json_t *body = read_body(rq);
     struct kap_str by, note;
     struct kap_error err;
-    (void)kap_request_derive_id(rq, t.request_id);
     kap_lock(&acknowledge_lock);
     if (body && read_assignee(&t, body, &by) && read_expiry(&t, body) && find_targets(&t, body, true) &&
         (!json_is_true(json_object_get(body, "if-free")) || check_no_conflict(&t, by))) {
@@ -805,7 +785,6 @@ static void run_command(struct targets t)
     json_t *body = read_body(t.rq);
     t.entries = json_array();
     t.by = get_requester(t.rq, body);
-    (void)kap_request_derive_id(t.rq, t.request_id);
     if (body && find_targets(&t, body, true))
         reply_after_commands(&t);
     json_decref(body);

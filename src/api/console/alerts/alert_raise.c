@@ -114,17 +114,6 @@ static json_t *read_body(struct kap_request *rq)
     return json_is_object(body) ? json_incref(body) : kap_body_object(rq);
 }
 
-/* Removes the topics that have the alert already, so that a repeated request does not reopen one that has ended. */
-static void skip_raised_topics(const struct kap_api *api, struct kap_str id, struct kap_recipient *to)
-{
-    struct kap_event_state state;
-    size_t n = 0;
-    for (size_t i = 0; i < to->n; i++)
-        if (!kap_topics_get_state(api->topics, to->topics[i], id, &state, NULL))
-            to->topics[n++] = to->topics[i];
-    to->n = n;
-}
-
 static void raise_alert(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -135,8 +124,7 @@ static void raise_alert(void *ctx, struct kap_request *rq)
     kap_uuid id;
     if (!body)
         return;
-    const bool has_key = kap_request_derive_id(rq, id);
-    if (!has_key)
+    if (!kap_request_derive_id(rq, id))
         kap_uuid_new(id);
     struct kap_open_ended_alert alert = { .origin = KAP_ORIGIN_PERSON,
                                           .key = kap_strn(id, KEY_DIGITS),
@@ -147,11 +135,8 @@ static void raise_alert(void *ctx, struct kap_request *rq)
                                           .labels = labels };
     const bool is_valid = read_alert(api, rq, body, &alert, &to, &err) == KAP_OK &&
                           kap_api_check_senders_ready(api, &err) == KAP_OK;
-    struct kap_recipient missing = to;
     struct kap_event *ev = is_valid ? kap_open_ended_event_new(&alert) : NULL;
-    if (ev && has_key)
-        skip_raised_topics(api, ev->id, &missing);
-    if (ev && kap_api_submit_open_ended(api, rq, &alert, missing.topics, missing.n, &err) == KAP_OK) {
+    if (ev && kap_api_submit_open_ended(api, rq, &alert, to.topics, to.n, &err) == KAP_OK) {
         kap_actor_note_subject("alert", ev->topic, ev->id);
         reply_with_route(api, rq, ev, &to);
     } else {

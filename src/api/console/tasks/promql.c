@@ -161,9 +161,10 @@ static void convert_rules(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_promql[] = {
     { "GET", "/promql/stores", list_stores, KAP_FOR_API, 0 },
-    { "POST", "/promql/query", query_store, KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 0, NULL,
-      "expr store start end step" },
-    { "POST", "/promql/metrics", list_metrics, KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 0, NULL, "store" },
+    { "POST", "/promql/query", query_store, KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS | KAP_ROUTE_REPEATABLE,
+      0, NULL, "expr store start end step" },
+    { "POST", "/promql/metrics", list_metrics,
+      KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS | KAP_ROUTE_REPEATABLE, 0, NULL, "store" },
     { "POST", "/promql/convert", convert_rules, KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT, RULES_MAX_BYTES,
       NULL, "text file script" },
     { 0 },

@@ -353,10 +353,10 @@ static void rotate_token(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_tokens[] = {
     { "GET", "/tokens", list_tokens, KAP_FOR_ACCOUNTS, 0, "user" },
-    { "POST", "/tokens", create_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT, 65536, NULL,
+    { "POST", "/tokens", create_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT | KAP_ROUTE_SHOWS_SECRET, 65536, NULL,
       "name user permissions duration" },
-    { "POST", "/tokens/", rotate_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT, 65536, "user", "overlap",
-      .audit = "overlap" },
+    { "POST", "/tokens/", rotate_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT | KAP_ROUTE_SHOWS_SECRET, 65536, "user",
+      "overlap", .audit = "overlap" },
     { "PATCH", "/tokens/", extend_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT, 65536, "user", "duration",
       .audit = "duration" },
     { "DELETE", "/tokens/", revoke_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT, 0, "user" },

@@ -209,7 +209,7 @@ const struct kap_route kap_routes_cluster[] = {
     { "GET", "/cluster", show_cluster, KAP_FOR_API, 0 },
     { "POST", "/cluster/members", add_member, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, NULL,
       "rpc-address fingerprint join-token", .audit = "rpc-address fingerprint" },
-    { "POST", "/cluster/join-token", make_join_token, KAP_ROUTE_STRICT, 4096 },
+    { "POST", "/cluster/join-token", make_join_token, KAP_ROUTE_STRICT | KAP_ROUTE_SHOWS_SECRET, 4096 },
     { "DELETE", "/cluster/members/", remove_member, KAP_ROUTE_WAITS, 0, "report" },
     { 0 },
 };

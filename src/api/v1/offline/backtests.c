@@ -416,7 +416,8 @@ static void run_backtest(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_backtests[] = {
-    { "POST", "/backtests", run_backtest, KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0,
-      NULL, "script name task vars dbrps compare values long from to influxdb refresh list curve handlers" },
+    { "POST", "/backtests", run_backtest,
+      KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS | KAP_ROUTE_REPEATABLE, 0, NULL,
+      "script name task vars dbrps compare values long from to influxdb refresh list curve handlers" },
     { 0 },
 };

@@ -44,8 +44,9 @@ const struct kap_route kap_routes_plan[] = {
     { "POST", "/definitions/compare", kap_applied_files_compare,
       KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, MAX_BODY_BYTES },
     { "POST", "/definitions/compare/config", kap_applied_files_compare_options,
-      KAP_FOR_CONFIG | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 1 << 20, NULL, "section element options" },
-    { "POST", "/definitions/compare/password", kap_applied_files_compare_password, KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS,
-      65536, NULL, "name password" },
+      KAP_FOR_CONFIG | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS | KAP_ROUTE_REPEATABLE, 1 << 20, NULL,
+      "section element options" },
+    { "POST", "/definitions/compare/password", kap_applied_files_compare_password,
+      KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS | KAP_ROUTE_REPEATABLE, 65536, NULL, "name password" },
     { 0 },
 };

@@ -2,6 +2,7 @@
 
 #include "base/memory/mem.h"
 #include "base/logging/log.h"
+#include "config/definitions/request_records.h"
 #include "config/definitions/users.h"
 
 #define COST 4
@@ -38,6 +39,39 @@ static void reopen(void)
 {
     kap_users_free(users);
     OK(kap_users_new(definitions, COST, &users, &err), &err);
+}
+
+static void put_record(int caller, int key, int64_t now_s)
+{
+    KAP_AUTO_FREE char *id = kap_request_record_make_id(kap_str(kap_arena_printf(arena, "%d", caller)),
+                                                        kap_str(kap_arena_printf(arena, "%d", key)));
+    kap_request_record_put(users, id, "text", now_s);
+}
+
+static bool has_record(const char *caller, const char *key, int64_t now_s)
+{
+    KAP_AUTO_FREE char *id = kap_request_record_make_id(kap_str(caller), kap_str(key));
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    return kap_request_record_find(users, id, now_s, &text);
+}
+
+TEST_WITH(the_records_of_requests_are_bounded_in_number_and_time, start, stop)
+{
+    const int64_t day_s = INT64_C(24) * 3600;
+    put_record(0, 0, 0);
+    for (int key = 0; key <= KAP_REQUEST_RECORDS_PER_CALLER; key++)
+        put_record(1, key, 1 + key);
+    reopen();
+    assert_true(has_record("0", "0", day_s - 1));
+    assert_false(has_record("0", "0", day_s));
+    assert_false(has_record("1", "0", 0));
+    assert_true(has_record("1", "1", 0));
+    for (int caller = 2; caller < 2 + KAP_REQUEST_RECORDS_MAX - KAP_REQUEST_RECORDS_PER_CALLER; caller++)
+        put_record(caller, 0, 1000);
+    assert_false(has_record("0", "0", 0));
+    assert_true(has_record("1", "1", 0));
+    put_record(0, 0, 2 * day_s);
+    assert_false(has_record("1", "2", 0));
 }
 
 TEST_WITH(a_password_is_checked_once_and_then_remembered, start, stop)
