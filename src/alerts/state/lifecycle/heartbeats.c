@@ -566,19 +566,16 @@ void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_st
     }
 }
 
-/* A job whose ping falls due during a pause, or within its length after it, gets the same time as after a start. A
- * further pause adds only its own length, so that a server which keeps being paused still reports a dead job. */
+/* After a pause, a job has the time that it had left before, so a server that keeps being paused still reports a dead
+ * one. But most pings have only waited in their sockets. So the job gets at most a quarter of its interval, and a real
+ * outage that ends soon after the pause still pages. */
 static void postpone_for_pause(const struct heartbeat *h, struct kap_heartbeat_rule *rule, int64_t from_ns,
                                int64_t until_ns, struct kap_arena *arena)
 {
-    const int64_t due_ns = get_due_time(h, from_ns, arena), pause_ns = until_ns - from_ns;
-    const int64_t latest_ns = until_ns + KAP_MIN(rule->wait_ns, KAP_REPOST_GRACE_NS);
-    if (!h->last_ns || h->alert || due_ns <= from_ns || due_ns >= latest_ns)
-        return;
-    if (due_ns == rule->postponed_until_ns)
-        rule->postponed_until_ns = KAP_MIN(due_ns + pause_ns, latest_ns);
-    else if (due_ns <= until_ns + pause_ns)
-        rule->postponed_until_ns = latest_ns;
+    const int64_t left_ns = get_due_time(h, from_ns, arena) - from_ns;
+    const int64_t due_ns = until_ns + KAP_MIN(left_ns, KAP_MIN(rule->wait_ns / 4, KAP_REPOST_GRACE_NS));
+    if (h->last_ns && !h->alert && left_ns > 0)
+        rule->postponed_until_ns = KAP_MAX(rule->postponed_until_ns, due_ns);
 }
 
 void kap_heartbeats_note_pause(struct kap_topics *ts, int64_t from_ns, int64_t until_ns)
