@@ -1,7 +1,6 @@
 sources += files(
     'conversions/conversions.c',
     'escalation/acknowledgements.c',
-    'escalation/action_records.c',
     'escalation/announcement_event.c',
     'escalation/announcements.c',
     'escalation/brief_alerts.c',

@@ -70,6 +70,8 @@ struct kap_httpd {
     /* The optional callbacks from httpd.h, each followed by its context. */
     kap_access_check_fn access_check;
     void *access_check_ctx;
+    kap_route_fn runner;
+    void *runner_ctx;
     kap_warning_fn get_warning;
     void *warning_ctx;
     kap_overload_fn on_overload;
@@ -159,6 +161,12 @@ void kap_httpd_set_access_check(struct kap_httpd *h, kap_access_check_fn fn, voi
 {
     h->access_check = fn;
     h->access_check_ctx = ctx;
+}
+
+void kap_httpd_set_runner(struct kap_httpd *h, kap_route_fn fn, void *ctx)
+{
+    h->runner = fn;
+    h->runner_ctx = ctx;
 }
 
 void kap_httpd_set_warning_fn(struct kap_httpd *h, kap_warning_fn fn, void *ctx)
@@ -309,6 +317,8 @@ static void run_route(struct kap_request *rq)
     kap_request_find_unknown(rq);
     if (rq->unknown && rq->route->flags & KAP_ROUTE_STRICT)
         kap_reply_error(rq, 400, "the request is not understood");
+    else if (rq->server->runner)
+        rq->server->runner(rq->server->runner_ctx, rq);
     else
         rq->route->fn(rq->route_ctx, rq);
 }

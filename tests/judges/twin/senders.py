@@ -128,6 +128,8 @@ class Sender:
                 if time.monotonic() > asked + ACCEPTED_WITHIN:
                     self.senders.failures.append(f'{verb} of {self.name} at {server.name}: {status} {text}')
                     return []
+                if 400 <= status < 500:     # As in the console, what follows a clear refusal is a new action.
+                    headers = {'Idempotency-Key': str(uuid.uuid4())}
                 time.sleep(0.2)
             texts.append(text)
             if is_cluster:
