@@ -557,10 +557,37 @@ void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_st
             postpone_run(&h, rule, step, arena);
             continue;
         }
+        if (h.rule->postponed_until_ns)
+            ((struct kap_heartbeat_rule *)rule)->postponed_until_ns += step->by_ns;
         const int64_t by_ns = h.last_ns ? kap_clock_step_get_shift(step, h.last_ns) : 0;
         if (by_ns)
             set_last_time(h.last_id, read_message(ts, KAP_STR(KAP_PINGS_TOPIC), h.last_id, arena).p, h.last_ns + by_ns,
                           effects);
+    }
+}
+
+/* After a pause, a job has the time that it had left before, so a server that keeps being paused still reports a dead
+ * one. But most pings have only waited in their sockets. So the job gets at most a quarter of its interval, and a real
+ * outage that ends soon after the pause still pages. */
+static void postpone_for_pause(const struct heartbeat *h, struct kap_heartbeat_rule *rule, int64_t from_ns,
+                               int64_t until_ns, struct kap_arena *arena)
+{
+    const int64_t left_ns = get_due_time(h, from_ns, arena) - from_ns;
+    const int64_t due_ns = until_ns + KAP_MIN(left_ns, KAP_MIN(rule->wait_ns / 4, KAP_REPOST_GRACE_NS));
+    if (h->last_ns && !h->alert && left_ns > 0)
+        rule->postponed_until_ns = KAP_MAX(rule->postponed_until_ns, due_ns);
+}
+
+void kap_heartbeats_note_pause(struct kap_topics *ts, int64_t from_ns, int64_t until_ns)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_str name;
+    void *rule;
+    for (size_t i = 0; kap_map_next(ts->table.heartbeats, &i, &name, &rule);) {
+        if (rule == &deleted_rule)
+            continue;
+        const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
+        postpone_for_pause(&h, rule, from_ns, until_ns, arena);
     }
 }
 
