@@ -81,6 +81,7 @@ class Stage:
         self.cluster, self.network = cluster, cluster.network
         self.rank: dict[str, Member] = {}  # by RANKS
         self.splits: list[tuple[float, float]] = []  # when members were parted
+        self.sides: list[tuple[float, list[list[str]]]] = []  # when each step began, and the groups that reached each other after it
         self.outages: list[tuple[float, float]] = []  # when none was well
         self.ended_apart: set[str] = set()  # members that were stopped, killed or frozen while members were parted
         self.returns: list[float] = []  # when such a member was started or thawed
@@ -120,13 +121,24 @@ class Stage:
         for member in self.cluster.everyone:
             member.check_alive()
 
+    def list_sides(self) -> list[list[str]]:
+        """Returns the members that run and have a network, in groups that reach each other directly or through other members."""
+        rest, sides = [member.name for member in self.cluster.members if member.trouble in ('', FULL, CROWDED)], []
+        while rest:
+            met = rest[:1]
+            for name in met:        # it grows meanwhile
+                met += [other for other in rest if other not in met and not self.network.parted(name, other)]
+            sides.append(met)
+            rest = [name for name in rest if name not in met]
+        return sides
+
+    def note_sides(self, at: float, sides: list[list[str]]) -> None:
+        self.sides.append((at, sides))
+
     def look(self, struck: float) -> None:
         """Whether what was done since then parted the members that live, or left none that is well, or ended that."""
-        alive = [member.name for member in self.cluster.members if member.trouble in ('', FULL, CROWDED)]
-        met = alive[:1]
-        for name in met:        # it grows meanwhile
-            met += [other for other in alive if other not in met and not self.network.parted(name, other)]
-        if len(met) < len(alive):
+        self.note_sides(struck, sides := self.list_sides())
+        if len(sides) > 1:
             self.split_at = self.split_at or struck
         elif self.split_at:
             self.splits.append((self.split_at, time.monotonic()))

@@ -9,6 +9,7 @@ import unittest
 from datetime import datetime, timezone
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'e2e'))
+from faults import RANKS  # noqa: E402
 from twin.cases import Case  # noqa: E402
 from twin.judge import judge  # noqa: E402
 from twin.limits import ALLOWANCES  # noqa: E402
@@ -20,11 +21,24 @@ from verdict import Verdict  # noqa: E402
 BEFORE, INSIDE, AFTER = 4, 30, 64  # Each stream has an alert at these seconds, and its recovery 5 s later.
 STEPS = {'steps': [(BEGIN, BEGIN), (END, END)]}
 STRUCK = {'strikes': {'a': [BEGIN], 'b': [], 'c': []}}
+TOGETHER = [(0, name, 'a') for name in 'abc']
+B_LEADS = [(BEGIN + 4, 'b', 'b')]
+
+
+def rejoin(member, leader, at):
+    return [(at, member, ''), (at + 0.1, member, leader)]
+
+
+# The member a leads. It has each fault, except that a partition separates b from a and c.
+WITHOUT_A = STEPS | STRUCK | {'sides': [(BEGIN, [['b', 'c']]), (END, [['a', 'b', 'c']])],
+                              'leaders': [*TOGETHER, *B_LEADS, (BEGIN + 4, 'c', 'b'), *rejoin('a', 'b', END + 0.2)]}
 FAULTS = {'none': {},
-          'kill': STEPS | STRUCK,
-          'freeze': STEPS | STRUCK | {'suspensions': [('a', BEGIN)]},
-          'dark': STEPS | STRUCK | {'suspensions': [('a', BEGIN)], 'dark': [('a', BEGIN, END)]},
-          'partition': STEPS | {'splits': [(BEGIN, END)]}}
+          'kill': WITHOUT_A,
+          'freeze': WITHOUT_A | {'suspensions': [('a', BEGIN)], 'freezes': [(BEGIN, END)]},
+          'dark': WITHOUT_A | {'suspensions': [('a', BEGIN)], 'dark': [('a', BEGIN, END)]},
+          'partition': STEPS | {'splits': [(BEGIN, END)], 'sides': [(BEGIN, [['a', 'c'], ['b']]), (END, [['a', 'b', 'c']])],
+                                'leaders': [*TOGETHER, *B_LEADS, *rejoin('b', 'a', END + 0.2)]}}
+POOR_LINK = {'poor links': [(BEGIN, END)]}
 EXACT = [('each', 'h0'), ('taken', 'h1'), ('redefined', 'h0'), ('httppost', 'h0'), ('aggregate', 'h0'), ('out', 'h0')]
 BY_LEVEL = [('deadman', 'h0'), ('service', 'h3')]
 OF_SENDERS = [(path, f'{source}-closed-first') for path in RECEIVERS for source in PLOTS]
@@ -61,11 +75,12 @@ def make_facts(fault, stream, cluster, single=None, requests=(), **changes):
     sides[stream] = make_stream() if single is None else single, cluster
     journal = sorted(format_request(name, m) for name, (due, got) in sides.items() for m in [*(m._replace(sender=SINGLE) for m in due), *got])
     servers = SINGLE, 'a', 'b', 'c'
-    facts = {'case': vars(Case()), 'epoch': 0, 'late': 0, 'journal': journal, 'ranks': {'first': 'a'}, 'strikes': {name: [] for name in servers},
-             'acted': [(tick + 0.6, tick + 0.7, tick) for tick in (ACKNOWLEDGE, MUTE, CHANGE, UNMUTE)],
+    facts = {'case': vars(Case()), 'epoch': 0, 'late': 0, 'journal': journal, 'ranks': dict(zip(RANKS, 'abc')), 'leaders': TOGETHER,
+             'strikes': {name: [] for name in servers},
+             'acted': [(tick + 0.6, tick + 0.7, tick, 'a') for tick in (ACKNOWLEDGE, MUTE, CHANGE, UNMUTE)],
              'lists': {name: {'events?limit=1000': '{"events": []}', 'incidents': '{"incidents": []}'} for name in servers}}
     facts |= {key: [] for key in ('expected', 'steps', 'splits', 'dark', 'poor links', 'outages', 'returned apart', 'returns', 'agent cut off',
-                                  'uplinks', 'slowdowns', 'gaps', 'suspensions', 'refusals', 'stalls')}
+                                  'uplinks', 'slowdowns', 'gaps', 'suspensions', 'refusals', 'stalls', 'sides', 'freezes', 'clock steps', 'crowded')}
     if stream[0] in RECEIVERS:
         facts |= {'journal': [], 'senders': {'journal': journal, 'names': {}, 'failures': [], 'lists': dict.fromkeys(servers, '{"events": []}'),
                                              'requests': [(at, at, stream[1], verb, member) for at, verb, member in requests]}}
@@ -209,13 +224,52 @@ class Allowances(unittest.TestCase):
         self.check_repeats('partition', 30, [('b', 31), ('a', 58), ('a', 59)], True, gaps=[('c', BEGIN, END)])
         self.check_repeats('partition', 4, [('b', 31)], False)
         self.check_repeats('partition', 4, [('a', 58)], False)
-        self.check_repeats('partition', 30, [('a', 40)], True, **{'poor links': [(BEGIN, END)]})
-        self.check_repeats('partition', 30, [('a', 40), ('a', 50)], False, **{'poor links': [(BEGIN, END)]})
+
+    def test_a_side_does_not_repeat_what_one_of_its_members_has_sent(self):
+        self.check_repeats('partition', 30, [('c', 31)], False)
+        self.check_repeats('partition', 30, [('a', 33)], False, **POOR_LINK)
+
+    def test_a_poor_link_excuses_a_repetition_only_at_a_real_merge(self):
+        merged = POOR_LINK | {'leaders': [*TOGETHER, *B_LEADS, *rejoin('b', 'a', 39.5), (44, 'b', 'b'), *rejoin('b', 'a', END)]}
+        self.check_repeats('partition', 30, [('a', 40)], True, **merged)
+        self.check_repeats('partition', 30, [('a', 40)], False, **POOR_LINK)
+        self.check_repeats('partition', 30, [('a', 35)], False, **merged)
+        self.check_repeats('partition', 30, [('a', 40), ('a', 45)], False, **merged)
+
+    def test_a_repetition_follows_its_merge_closely(self):
+        first, slow = send(30), {'leaders': [*TOGETHER, *B_LEADS, *rejoin('b', 'a', END + 24)]}
+        for stream, sender in itertools.product((EXACT[0], BY_LEVEL[0], OF_SENDERS[0]), 'ab'):
+            cluster = [first, repeat(first, sender, END + 25), send(90, 'OK')]
+            self.assertNotEqual(find('partition', stream, cluster, [first, cluster[2]]), set(), (stream, sender))
+            self.assertEqual(find('partition', stream, cluster, [first, cluster[2]], **slow), set(), (stream, sender))
+        self.check_repeats('freeze', 12, [('b', 17), ('b', 40)], False)
+        self.check_repeats('freeze', 12, [('b', 17), ('b', 71)], False)
+
+    def test_a_merge_repeats_only_the_latest_event(self):
+        right = make_stream()[:4]
+        for stream, came, sender in itertools.product(EXACT[:3] + BY_LEVEL + OF_SENDERS[:1], (END + 0.5, END + 2, END + 5), 'ac'):
+            with self.subTest(stream=stream, came=came, sender=sender):
+                self.assertNotEqual(find('partition', stream, [*right, repeat(right[2], sender, came)], right), set())
+                self.assertEqual(find('partition', stream, [*right, repeat(right[3], sender, came)], right), set())
+
+    def test_a_merge_repeats_the_latest_summary_as_a_whole(self):
+        for came, findings in (56.4, set()), (52.4, {'twice'}):
+            events = [send(52, came=came), send(56, came=56.4)]
+            self.assertEqual(find('partition', ('aggregate', 'h0'), [*events, *(repeat(m, 'a', 59) for m in events)], events), findings)
+
+    def test_a_starved_leader_repeats_only_what_it_sent_as_it_stepped_down(self):
+        starved = {'slowdowns': [(BEGIN, BEGIN + 12)], 'leaders': [*TOGETHER, *((22, name, 'b') for name in 'abc')]}
+        self.check_repeats('none', 21, [('b', 23)], True, **starved)
+        self.check_repeats('none', 14, [('b', 23)], False, **starved)
+        self.check_repeats('none', 21, [('b', 23)], False, slowdowns=starved['slowdowns'])
 
     def test_only_the_two_sides_overtake_each_other(self):
         right = make_stream()
         self.assertEqual(find('partition', EXACT[0], [*right[:2], right[3], repeat(right[2], 'b', 36), *right[4:]]), set())
         self.assertEqual(find('partition', EXACT[0], [right[1], repeat(right[0], 'b', 10), *right[2:]]), {'out of order'})
+        for sender, came, changes in ('a', 36, POOR_LINK), ('c', 36, {}), ('c', 36, POOR_LINK), ('a', END + 1, {}):
+            self.assertEqual(find('partition', EXACT[0], [*right[:2], right[3], repeat(right[2], sender, came), *right[4:]], **changes) - {'late'},
+                             {'out of order'})
 
     def test_a_side_without_data_errs_only_during_its_gap(self):
         gap = {'gaps': [('b', BEGIN, END)]}
@@ -248,10 +302,13 @@ class Allowances(unittest.TestCase):
         self.assertEqual(find('partition', ('taken', 'h0'), reminded[1:], single), {'lost'})
         self.assertEqual(find('partition', ('taken', 'h1'), reminded, single), {'false'})
         self.assertEqual(find('freeze', ('taken', 'h0'), reminded, single), {'false'})
+        self.assertEqual(find('partition', ('taken', 'h0'), [*reminded, send(28, sender='b', came=31)], single), {'false'})
+        self.assertEqual(find('partition', ('taken', 'h0'), [*single, send(28, sender='c')], single), {'false'})
 
     def test_aggregate_loses_only_what_it_held_at_the_merge(self):
         for fault, time, findings in ('partition', 55, set()), ('partition', 30, {'lost'}), ('partition', 62, {'lost'}), ('dark', 55, {'lost'}):
             self.assertEqual(find(fault, ('aggregate', 'h0'), [send(4)], [send(4), send(time)]), findings)
+        self.assertEqual(find('partition', ('aggregate', 'h0'), [send(4)], [send(4), send(30)], **POOR_LINK), {'lost'})
 
     def test_a_delay_counts_from_the_end_of_an_outage(self):
         for came, findings in (END + 5, set()), (END + 45, {'late'}):
@@ -265,10 +322,23 @@ class Allowances(unittest.TestCase):
             for fault, request in ('partition', (20, verb, 'b')), ('partition', (8, verb, 'a')), ('dark', (20, verb, 'a')):
                 self.assertIn('false', find(fault, stream, paged, [], [request]))
 
+    def test_the_side_that_has_the_acknowledgement_or_the_ping_pages_nobody(self):
+        stream, paged = ('ben', 'heartbeat-steady-first'), [send(30), send(58, 'OK')]
+        for verb in 'ping', 'acknowledge', 'silence':
+            self.assertEqual(find('partition', stream, paged, [], [(20, verb, 'b')]), set())
+            self.assertIn('false', find('partition', stream, paged, [], [(20, verb, 'c')]))
+        merged = POOR_LINK | {'sides': [(BEGIN, [['a', 'c'], ['b']]), (22, [['a', 'b', 'c']])], 'leaders': [*TOGETHER, *B_LEADS, *rejoin('b', 'a', 23)]}
+        self.assertIn('false', find('partition', stream, paged, [], [(20, 'acknowledge', 'b')], **merged))
+
+    def test_a_side_without_pings_waits_for_the_interval(self):
+        for time, findings in (31, set()), (22, {'false', 'false recovery'}):
+            self.assertEqual(find('partition', ('ann', 'heartbeat-steady-first'), [send(time, sender='b'), send(58, 'OK')], [],
+                                  [(10, 'ping', 'a'), (20, 'ping', 'a')]), findings)
+
     def test_only_a_poor_link_lets_the_side_without_the_close_page_again(self):
         single, requests = [send(2), send(30, 'OK', 'b', 30.5)], [(30, 'close', 'b')]
         cluster = [*single, repeat(single[0], 'a', 30.2)]
-        self.assertEqual(find('partition', OF_SENDERS[0], cluster, single, requests, **{'poor links': [(BEGIN, END)]}), set())
+        self.assertEqual(find('partition', OF_SENDERS[0], cluster, single, requests, **POOR_LINK), set())
         self.assertEqual(find('partition', OF_SENDERS[0], cluster, single, requests), {'twice'})
 
     def test_no_fault_excuses_the_recovery_of_an_open_alert(self):
@@ -286,8 +356,22 @@ class Allowances(unittest.TestCase):
     def test_only_an_expiry_may_wait_for_the_end_of_a_fault(self):
         single = [send(2), send(47, 'OK')]
         for fault, plot, came, findings in (('dark', 'expired', 80, set()), ('dark', 'expired', 120, {'late'}),
-                                            ('dark', 'closed', 80, {'late'}), ('none', 'expired', 80, {'late'})):
+                                            ('dark', 'closed', 80, {'late'}), ('none', 'expired', 80, {'late'}),
+                                            ('freeze', 'expired', 80, set()), ('partition', 'expired', 80, set()), ('kill', 'expired', 80, {'late'})):
             self.assertEqual(find(fault, (TOPIC, f'prometheus-{plot}-first'), [single[0], send(47, 'OK', came=came)], single), findings)
+
+    def test_only_an_earlier_step_of_all_clocks_keeps_an_expired_alert_open(self):
+        single, case = [send(2), send(47, 'OK')], vars(Case(steps='20.5 clock 600 first; 30.5 clock 0 first'))
+        for steps, came, findings in ([20.5, 30.5], 150, set()), ([20.5, 30.5], 170, {'late'}), ([50], 150, {'late'}), ([], 80, {'late'}):
+            self.assertEqual(find('none', (TOPIC, 'prometheus-expired-first'), [single[0], send(47, 'OK', came=came)], single,
+                                  case=case, steps=[(20.5, 20.5), (30.5, 30.5)], **{'clock steps': steps}), findings)
+
+    def test_only_the_crowded_member_may_lack_connections(self):
+        for host, findings in ('serverB', set()), ('serverA', {'list of alerts'}):
+            facts = make_facts('none', EXACT[0], make_stream(), case=vars(Case(steps='12.5 crowd second')), crowded=['serverB'])
+            row = {'topic': 'kapacitor', 'id': f'ConnectionsWait{{host="{host}"}}', 'level': 'CRITICAL', 'state': 'free'}
+            facts['lists']['b']['events?limit=1000'] = json.dumps({'events': [row]})
+            self.assertEqual(list_findings(facts), findings)
 
     def test_only_a_request_to_the_member_without_a_network_may_wait_for_its_return(self):
         single = [send(2), send(20, 'OK')]

@@ -24,10 +24,12 @@ class ImpairingStage(Stage):
         self.impaired: list[Member] = []
         self.revoked: set[str] = set()      # addresses of the members whose key the endpoint refuses
         self.slowdowns: list[list[float]] = []      # when a starved member may still have led
+        self.crowded: set[str] = set()      # the members that have been without a free connection
         self.stalled_requests: list[socket.socket] = []     # These take all connections of a crowded member.
         self.relieved = threading.Event()
         self.sole_receiver: Member | None = None    # the only member that the hosts write to
         self.apart_since = 0.0      # when an impairment began that counts as a partition
+        self.disconnected = ''      # the member with a poor link
         self.disconnected_since = 0.0
         self.poor_links: list[tuple[float, float]] = []     # from the begin of each poor connection until the members had one view
         self.rejoined_after: list[float] = []       # seconds from the end of each poor connection until the members had one view
@@ -41,11 +43,16 @@ class ImpairingStage(Stage):
         """Notes that the member cannot work with the others. It stands back only for a majority that gets the data too.
         Otherwise the members behave as in a partition."""
         self.impair(member)
-        self.disconnected_since = time.monotonic()
+        self.disconnected, self.disconnected_since = member.name, time.monotonic()
         if len(self.rank) == 2 or member is self.sole_receiver:
             self.apart_since = time.monotonic()
         member.strikes.append(time.monotonic())
         self.suspensions.append((member.name, time.monotonic()))
+
+    def note_sides(self, at: float, sides: list[list[str]]) -> None:
+        """A member with a poor link is a side of its own."""
+        alone = [self.disconnected] * bool(self.disconnected)
+        super().note_sides(at, [side for side in (alone, *([name for name in side if name not in alone] for side in sides)) if side])
 
     def block(self, member: Member) -> None:
         """A step: a firewall drops the member's RPC connections, but not gossip. `heal` ends it."""
@@ -83,6 +90,7 @@ class ImpairingStage(Stage):
         """A step: the member has no free connection, so requests wait in its listen queue. `relieve` ends it."""
         self.impair(member)
         member.trouble = CROWDED
+        self.crowded.add(member.name)
         for _ in range(MAX_CONNECTIONS + 20):
             self.stalled_requests.append(socket.create_connection((member.address, HTTP_PORT)))
             self.stalled_requests[-1].sendall(b'POST /write?db=crowd HTTP/1.1\r\nHost: member\r\nContent-Length: 9\r\n\r\n')
@@ -134,13 +142,12 @@ class ImpairingStage(Stage):
         """Members that a poor connection has parted test it before they merge, so their partition ends with their next view."""
         super().heal()
         self.relieve()
-        if self.disconnected_since:
-            healed = time.monotonic()
+        if self.disconnected:
+            self.disconnected, healed = '', time.monotonic()
             while not self.has_one_view() and time.monotonic() < healed + CONVERGE:
                 time.sleep(0.2)
             self.rejoined_after.append(time.monotonic() - healed)
             self.poor_links.append((self.disconnected_since, time.monotonic()))
-            self.disconnected_since = 0.0
         if self.apart_since:
             self.splits.append((self.apart_since, time.monotonic()))
             self.apart_since = 0.0

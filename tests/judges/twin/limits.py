@@ -6,12 +6,14 @@ from faults import MERGE
 from verdict import UNTIMED_REPORT
 
 from .messages import Message, Stream
-from .workload import CHANGE, COLLECT, DEADMAN, EPISODES, MUTED_BY
+from .sides import Merge, Sides
+from .workload import CHANGE, COLLECT, DEADMAN, EPISODES, MUTED_BY, UNMUTE
 
 PAUSE = 10          # seconds after the single server: the longest pause of the guide, and 2 more
 REROUTED = 20       # the same while a member reaches only the other members, and until a starved leader has handed over
 PROMISED = 30       # seconds within which an alert is sent, and members reach one view, under any one fault
-REPOST_GRACE = 120  # seconds for which a step of the leader's clock may keep a posted alert open
+STEP_DOWN = 3       # seconds for which an impaired leader waits for its deliveries
+REPOST_GRACE = 120  # seconds for which a step of all clocks may keep a posted alert open
 
 GUIDE, LIMITS, DETAILS, PROTOCOL = 'concepts/cluster.md', 'reference/cluster.md', 'internals/cluster.md', 'internals/protocol.md'
 IN_PROGRESS = Allowance('repeats of deliveries in progress', GUIDE, 'deliveries in progress')
@@ -40,15 +42,31 @@ class Limits:
     def __init__(self, facts: dict, is_timed: bool) -> None:
         self.facts, self.interval = facts, facts['case']['interval']
         self.report = 1 if is_timed else UNTIMED_REPORT     # seconds until the other members know of a delivery
+        self.sides = Sides(facts)
+        self.reunions = {end: self.sides.find_reunion(end, PROMISED) for _, end in facts['splits']}
+        self.lag = self.report + facts['late']      # seconds by which the judge may misdate a message against a change of the sides
 
     # --- Partitions ---
 
     def find_partitions(self, at: float) -> list[tuple[float, float]]:
-        return [(begin, end) for begin, end in self.facts['splits'] if begin - 0.5 < at < end + MERGE]
+        """Returns the begin and the repair of each partition whose sides had not yet merged at that time."""
+        return [(begin, end) for begin, end in self.facts['splits'] if begin - 0.5 < at < self.reunions[end]]
 
-    def find_merge(self, begin: float, end: float) -> float:
-        """Returns the time from which the sides of a partition may merge. Over a poor link they keep trying."""
-        return begin if any(since < end and begin < until for since, until in self.facts['poor links']) else end - 1
+    def list_merges(self, begin: float, end: float) -> list[Merge]:
+        """Returns the merges that have followed the repair of a fault. Over a poor link, members may also merge before it."""
+        since = begin if any(since < end and begin < until for since, until in self.facts['poor links']) else end - 1
+        return [Merge(max(left, since), joined) for left, joined in self.sides.merges if since < joined and left < end + PROMISED]
+
+    def follows_merge(self, message: Message, merges: list[Merge]) -> bool:
+        return any(left - self.lag < message.came < joined + PAUSE + self.facts['late'] for left, joined in merges)
+
+    def is_from_other_side(self, message: Message, member: str) -> bool:
+        """Returns whether the member could not learn of the message. One that arrives in a merge was sent before it."""
+        return self.sides.were_apart(message.sender, member, message.came - self.lag, message.came + self.report)
+
+    def lacks_request(self, message: Message, accepted: float, member: str) -> bool:
+        """Returns whether the sender of the message has been apart from the member since that one accepted a request."""
+        return self.sides.stayed_apart(message.sender, member, accepted + 0.5, message.came - self.lag)
 
     def find_spread(self, accepted: float, member: str) -> float:
         """Returns when a member has a definition. That crosses no partition, and a member that fails during one keeps it until it is back."""
@@ -61,12 +79,25 @@ class Limits:
 
     def was_in_progress(self, message: Message) -> bool:
         strikes = self.facts['strikes'][message.sender] + [begin for begin, _ in self.facts['outages']]
-        is_starved = message.sender == self.facts['ranks']['first'] and any(begin < message.came < end for begin, end in self.facts['slowdowns'])
-        return is_starved or any(message.came - 1 < at < message.came + self.report for at in strikes)
+        return self.was_stepping_down(message) or any(message.came - 1 < at < message.came + self.report for at in strikes)
+
+    def was_stepping_down(self, message: Message) -> bool:
+        """Returns whether its sender was a starved leader that had to give up waiting for the response. It runs only once in a second."""
+        return any(name == message.sender == self.facts['ranks']['first'] and begin < at and -1 - self.lag < at - message.came < STEP_DOWN + 1 + self.lag
+                   for at, name in self.sides.successions for begin, _ in self.facts['slowdowns'])
 
     def was_suspended(self, message: Message) -> bool:
         """Returns whether its sender was frozen or cut off as it sent the message. That member cannot know when the message has arrived."""
         return any(name == message.sender and abs(message.came - at) < 1 for name, at in self.facts['suspensions'])
+
+    def is_latest(self, again: Message, copies: list[Message], earlier: list[Message]) -> bool:
+        """Returns whether no later event of the stream has been sent, except by a side that is still apart.
+        The messages of one summary of `aggregate` arrive together, and are one event."""
+        arrivals = {m.came for m in copies}
+        return all(self.sides.are_apart(m.sender, again.sender, again.came) for m in earlier if m.time > again.time and m.came not in arrivals)
+
+    def keeps_order(self, message: Message, newer: list[Message]) -> bool:
+        return all(self.is_from_other_side(m, message.sender) for m in newer)
 
     def excuse_repetition(self, copies: list[Message], again: Message, earlier: list[Message]) -> Allowance | None:
         """`copies` are the earlier messages that `again` repeats, and `earlier` are all earlier ones of its stream."""
@@ -79,17 +110,20 @@ class Limits:
             return None
         if self.was_in_progress(copies[-1]):
             return IN_PROGRESS
+        is_latest = self.is_latest(again, copies, earlier)
         for begin, end in {partition for m in copies for partition in self.find_partitions(m.came)}:
-            if self.find_merge(begin, end) < again.came < end + PROMISED:
-                return LATEST_EVENT
-            if again.came < end and not own_copies and sum(m.came > begin - 0.5 for m in copies) == 1:
+            inside = [m for m in copies if m.came > begin - 0.5]
+            # What a side has raised before the merge may still be waiting then.
+            if not own_copies and len(inside) == 1 and again.came < self.reunions[end] + PAUSE + self.facts['late'] and \
+                    self.keeps_order(again, inside + [m for m in earlier if m.time > again.time]):
                 return BOTH_SIDES
+            if is_latest and self.follows_merge(again, self.list_merges(begin, end)):
+                return LATEST_EVENT
         if any(again.sender == name and left - 0.5 < copies[0].came and again.came < end + MERGE for name, left, end in self.facts['returned apart']):
             return RETURNED_APART
         follows_suspension = any(self.was_suspended(m) and (m in copies or (m.time < again.time and len(copies) == 1)) for m in earlier)
         follows_return = any(at < again.came < at + MERGE for at in self.facts['returns'])
-        is_latest = all(m.time <= again.time for m in earlier)
-        return LATEST_EVENT if is_latest and (follows_suspension or follows_return) else None
+        return LATEST_EVENT if is_latest and (follows_return or (follows_suspension and self.follows_merge(again, self.sides.merges))) else None
 
     def excuse_repeated_request(self, due: Message | None, again: Message) -> Allowance | None:
         """A request of `httpPost` was assigned to the member when it was struck. Another one has made it meanwhile."""
@@ -102,10 +136,8 @@ class Limits:
     def excuse_disorder(self, message: Message, newer: list[Message], waited: float) -> Allowance | None:
         """Each side of a partition keeps the order of its own messages. The server may have collected the message for `waited` seconds."""
         has_restarted = any(name == message.sender and left < message.came for name, left, _ in self.facts['returned apart'])
-        for partition in self.find_partitions(message.came) + self.find_partitions(message.came - waited):
-            if has_restarted or message.came > self.find_merge(*partition) or all(m.sender != message.sender for m in newer):
-                return BOTH_SIDES
-        return None
+        is_parted = self.find_partitions(message.came) or self.find_partitions(message.came - waited)
+        return BOTH_SIDES if is_parted and (has_restarted or self.keeps_order(message, newer)) else None
 
     # --- False and lost messages ---
 
@@ -116,7 +148,8 @@ class Limits:
             return False
         ticks, measurement = MUTED_BY[stream]
         begin, end = EPISODES[measurement, stream[1]]
-        spreads = [(asked, accepted, self.find_spread(accepted, message.sender)) for asked, accepted, tick in self.facts['acted'] if tick in ticks]
+        spreads = [(asked, accepted, self.find_spread(accepted, message.sender)) for asked, accepted, tick, member in self.facts['acted']
+                   if tick in ticks and (tick == UNMUTE or message.level == 'OK' or self.lacks_request(message, accepted, member))]
         return (message.level == 'CRITICAL') == (begin <= message.time / self.interval < end) and \
             any(known > accepted and asked < message.came < known + PAUSE for asked, accepted, known in spreads)
 
@@ -126,6 +159,8 @@ class Limits:
         misled: dict[Message, Allowance] = {}
         for n, m in enumerate(cluster):
             copies = [first for first in misled if first.key == m.key]
+            if any(first.sender == m.sender for first in copies) and not self.excuse_repetition(copies, m, cluster[:n]):
+                continue
             if any(m.sender == name and left < m.came < end + MERGE and m.time <= end for name, left, end in self.facts['gaps']):
                 misled[m] = LACKS_DATA
             elif stream[0] == 'deadman' and m.level == 'CRITICAL' and self.find_partitions(m.came) and \
@@ -144,13 +179,14 @@ class Limits:
 
     def excuse_uncollected(self, due: Message) -> Allowance | None:
         """The events that `aggregate` holds in memory are lost when their side merges or fails, or when all members are down."""
-        ends = [(begin if self.facts['returns'] else self.find_merge(begin, end) - PAUSE, end) for begin, end in self.facts['splits']]
-        return UNCOLLECTED if any(begin - COLLECT - 1 < due.time < end + MERGE for begin, end in ends + self.facts['outages']) else None
+        merges = [(left - PAUSE, joined) for partition in self.facts['splits'] for left, joined in self.list_merges(*partition)]
+        ends = merges + self.facts['splits'] * bool(self.facts['returns']) + self.facts['outages']
+        return UNCOLLECTED if any(begin - COLLECT - 1 < due.time < end + MERGE for begin, end in ends) else None
 
     def excuse_old_script(self, due: Message, sent: Message) -> Allowance | None:
         """Either script may get a point that is on its way while the task is changed."""
         return OLD_SCRIPT if any(due.came < self.find_spread(accepted, sent.sender) and sent.came > CHANGE * self.interval
-                                 for _, accepted, tick in self.facts['acted'] if tick == CHANGE) else None
+                                 for _, accepted, tick, _ in self.facts['acted'] if tick == CHANGE) else None
 
     # --- Delays ---
 

@@ -29,6 +29,7 @@ from .impairments import MAX_CONNECTIONS, ImpairingStage
 from .judge import judge
 from .limits import PAUSE, PROMISED, REPOST_GRACE, Limits
 from .messages import SINGLE
+from .roles import Roles
 from .senders import Senders, define_receivers
 from .senders_judge import SendersJudge
 from .stories import ESCALATION, RECEIVERS
@@ -73,7 +74,7 @@ class Both(ImpairingStage):
         self.hub = self.network.address[HUB]
         self.url = f'http://{self.hub}'
         self.journal: list[tuple[float, str, str, str]] = []
-        self.acted: list[tuple[float, float, int]] = []     # when each action of people was first asked for and accepted, and its tick
+        self.acted: list[tuple[float, float, int, str]] = []    # when each action of people was first asked for and accepted, its tick and member
         self.step_times: list[tuple[float, float]] = []     # when each step of the schedule began and was over
         self.darkened: list[tuple[str, float]] = []     # when a member was cut off from everything
         self.unfed_since: dict[str, float] = {}
@@ -89,6 +90,7 @@ class Both(ImpairingStage):
         self.is_balanced = case.feed in ('balancer', 'backup')
         self.ballast = (case.ballast << 20) // extras.BALLAST_BYTES * ('ballast' in self.extras)      # points
         self.began, self.post_takes = math.inf, 0.0
+        self.clock_steps: list[float] = []      # when the clocks of all members were set
         self.heals: list[float] = []
         self.uplinks: list[float] = []      # when a member has lost its uplink
 
@@ -232,7 +234,7 @@ class Both(ImpairingStage):
                 time.sleep(0.1)
             if answer[0] != (expected := self.single.call(method, API + path, body))[0]:
                 self.verdict.find('other status', f'{method} {path}: {member.name} answers {answer}, the single server {expected[0]}')
-            self.acted.append((asked, time.monotonic(), tick))
+            self.acted.append((asked, time.monotonic(), tick, member.name))
             print(f'{time.monotonic() - self.began:.1f} {method} {path} at {member.name}: {answer[0]}', file=sys.stderr)
 
     def tries_again(self, status: int) -> bool:
@@ -259,6 +261,8 @@ class Both(ImpairingStage):
 
     def clock(self, ahead: float, *some: Member) -> None:
         """A step: the clocks of these members, or of all, are set."""
+        if not some or len(self.everyone) == 1:
+            self.clock_steps.append(time.monotonic())
         for member in some or self.everyone:
             (member.folder / 'next-clock').write_text(f'{ahead:+}\n')
             (member.folder / 'next-clock').replace(member.folder / 'clock')
@@ -343,6 +347,7 @@ class Both(ImpairingStage):
 
     def run(self) -> None:
         self.set_up()
+        self.roles = Roles(self.everyone)
         self.epoch = math.ceil(time.time() / self.case.interval) * self.case.interval
         self.began = time.monotonic() + self.epoch - time.time()
         for work in (self.flow, self.act):
@@ -404,9 +409,10 @@ class Both(ImpairingStage):
             time.sleep(2)
 
     def has_only_true_problems(self, member: Member) -> bool:
-        """The problem about a lack of connections lasts for a minute after its cause."""
+        """The problem about a crowded member lasts for a minute after its cause."""
         problems = fetch_list(member, '/cluster/status', 'problem-list') or []
-        return 'crowd' in self.case.steps and {p['name'] for p in problems if p['severity'] != 'warning'} == {'ConnectionsWait'}
+        serious = [p for p in problems if p['severity'] != 'warning']
+        return bool(serious) and all(p['name'] == 'ConnectionsWait' and any(name in p['text'] for name in self.crowded) for p in serious)
 
     def facts(self) -> dict:
         """All that the judge needs. Times are seconds since the first point."""
@@ -418,7 +424,11 @@ class Both(ImpairingStage):
                 self.verdict.find('status has a problem', f'{member.name}: {status.stdout.partition("Problem: ")[2].strip()}')
         return {'case': vars(self.case), 'epoch': self.epoch, 'journal': journal, 'lists': lists,
                 'strikes': {member.name: since(member.strikes) for member in (*self.everyone, self.copy) if member},
-                'acted': [(*since(times), tick) for *times, tick in self.acted], 'steps': [since(times) for times in self.step_times],
+                'acted': [(*since(times), tick, name) for *times, tick, name in self.acted], 'steps': [since(times) for times in self.step_times],
+                'sides': [(*since([at]), sides) for at, sides in self.sides],
+                'leaders': [(*since([at]), *names) for at, *names in list(self.roles.leaders)],
+                'freezes': [since(times) for member in self.everyone for times in member.freezes],
+                'clock steps': since(self.clock_steps), 'crowded': sorted(self.crowded),
                 'poor links': [since(times) for times in self.poor_links],
                 'dark': [(name, *since([at, self.find_heal(at)])) for name, at in self.darkened],
                 'splits': [since(split) for split in self.splits], 'outages': [since(outage) for outage in self.outages],

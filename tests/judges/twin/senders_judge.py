@@ -97,17 +97,25 @@ class SendersJudge:
     def excuse_repeated_recovery(self, copies: list[Message], again: Message) -> Allowance | None:
         """A member that was cut off had the alert open until it returned. A page must not be repeated for that reason."""
         cuts = [times for _, *times in self.facts['dark']] + self.facts['poor links']
-        is_at_return = any(begin < copies[0].came < end + MERGE and end - 1 < again.came < end + PROMISED for begin, end in cuts)
+        is_at_return = any(begin < copies[0].came < self.limits.sides.find_reunion(end, PROMISED) and
+                           self.limits.follows_merge(again, self.limits.list_merges(begin, end)) for begin, end in cuts)
         return LATEST_EVENT if is_at_return and again.level == 'OK' and len(copies) == 1 else None
 
     def excuse_page(self, story: str, message: Message) -> Allowance | None:
         """The sender of the message lacked the requests that another side of a partition had accepted."""
         for begin, end in self.limits.find_partitions(message.came):
+            # The sender may have decided before the latest requests, which its own side has accepted after the merge.
             requests = [request for request in self.list_requests(story, begin, end) if request.asked < message.came]
-            if requests and all(request.member != message.sender for request in requests):
+            if requests and all(self.limits.lacks_request(message, request.accepted, request.member) for request in requests
+                                if request.accepted < max(end, message.came - self.limits.lag)):
                 verbs = {request.verb for request in requests}
-                return UNAWARE if verbs.intersection(MUTING_VERBS) else UNPINGED if 'ping' in verbs else None
+                return UNAWARE if verbs.intersection(MUTING_VERBS) else UNPINGED if 'ping' in verbs and self.is_overdue(story, message, begin) else None
         return None
+
+    def is_overdue(self, story: str, message: Message, parted: float) -> bool:
+        """Returns whether the heartbeat's interval has passed since the last ping that all sides have got."""
+        pings = [request.asked for request in self.requests if (request.story, request.verb) == (story, 'ping') and request.accepted < parted - 0.5]
+        return message.came > max(pings, default=-LIFETIME) + LIFETIME - 1
 
     def excuse_new_round(self, story: str, message: Message) -> Allowance | None:
         """A poor link may carry the end of an acknowledgement, but not the close that has ended it. The other side then pages anew."""
@@ -125,15 +133,18 @@ class SendersJudge:
                       if (closed.verb, posted.verb) == ('close', 'open') and closed.member != posted.member]
         return waits
 
-    def excuse_delay(self, story: str, due: Message, message: Message) -> Allowance | None:
-        """No alert expires while a member may have posts that the others lack. After the fault, its sender gets time to repeat it."""
-        steps = self.facts['steps']
-        if story in EXPIRING and due.level == 'OK' and steps and steps[0][0] < due.came and \
-                not self.limits.is_late(steps[-1][1] + LIFETIME, message.came, PROMISED):
+    def excuse_late_expiry(self, due: Message, message: Message) -> Allowance | None:
+        """No alert expires while an absent member may have posts that the others lack. Afterwards its sender gets time to repeat it.
+        A member that was killed or stopped is not absent. A clock counts only if the other members cannot outvote it."""
+        absences = [times for _, *times in self.facts['dark']] + self.facts['splits'] + self.facts['poor links'] + self.facts['freezes']
+        if any(begin < due.came < end + LIFETIME and not self.limits.is_late(end + LIFETIME, message.came, PROMISED) for begin, end in absences):
             return LATE_EXPIRY
-        if story in EXPIRING and due.level == 'OK' and 'clock' in self.facts['case']['steps'] and \
-                not self.limits.is_late(steps[-1][1] + REPOST_GRACE, message.came, PAUSE):
-            return AFTER_CLOCK_STEP
+        steps, last_post = [at for at in self.facts['clock steps'] if at < due.came], due.came - LIFETIME
+        return AFTER_CLOCK_STEP if steps and not self.limits.is_late(max(last_post, *steps) + REPOST_GRACE, message.came, PAUSE) else None
+
+    def excuse_delay(self, story: str, due: Message, message: Message) -> Allowance | None:
+        if story in EXPIRING and due.level == 'OK' and (allowance := self.excuse_late_expiry(due, message)):
+            return allowance
         has_waited = any(request.asked < due.came and not self.limits.is_late(due.came + end - request.accepted, message.came, PROMISED)
                          for request, end in self.list_waits(story))
         return AFTER_MERGE if has_waited else None
