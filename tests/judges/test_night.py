@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 """The verdict of the judge `night` reports each planted fault, and its allowances cover only what their cause touches."""
+import itertools
 import pathlib
 import sys
 import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'e2e'))
 from night.allowances import ALLOWANCES, BOTH_SIDES, IN_PROGRESS, NEW_HANDLER  # noqa: E402
-from night.judge import ALLOWANCE, judge  # noqa: E402
-from night.record import CRITICAL, KINDS, OK, STEPS, WARNING, Alert, Cause, Message, Receiver, Record, Rule, Span  # noqa: E402
+from night.judge import ALLOWANCE, BRIEF, check_coverage, judge  # noqa: E402
+from night.record import CRITICAL, JOINING, KINDS, OK, STEPS, WARNING, Alert, Cause, Message, Receiver, Record, Rule, Span  # noqa: E402
+from verdict import Verdict  # noqa: E402
 
 CHANGES = {10: WARNING, 50: CRITICAL, 90: OK}  # the times at which the alert changes its level
 END = 140
@@ -48,6 +50,13 @@ class Night:
         self.alert.messages = [m for m in self.alert.messages if (m.to, m.written) != (to, written)]
         return self
 
+    def add_occurrence(self, begin, seconds, receivers=RECEIVERS, delay=0.2):
+        """Adds an occurrence that ends before a later step is due. Only these receivers get it and its end."""
+        for at, level in (begin, CRITICAL), (begin + seconds, OK):
+            self.alert.change(at, level)
+            self.add(*(Message(at + delay, to, level, at, 'a') for to in receivers))
+        return self
+
     def list_promises(self, late=False):
         """Returns the numbers of the broken promises. With `late`, these are the promises that were kept after the allowance."""
         return sorted({fault.promise for fault in judge(self.record, END) if fault.late == late})
@@ -81,8 +90,14 @@ class PlantedFaults(unittest.TestCase):
     def test_a_short_problem_that_post_has_lost(self):
         night = Night()
         night.alert.change(110, CRITICAL)
-        night.alert.change(113, OK)
+        night.alert.change(112, OK)
         self.assertEqual([(fault.promise, fault.to) for fault in judge(night.record, END)], [(3, 'post')])
+
+    def test_a_lost_page_of_an_alert_that_has_ended(self):
+        for (lost, promises), trouble in itertools.product((('', []), ('pagerduty2', [3]), ('ann', [4])), (JOINING, 'slack')):
+            night = Night().add_occurrence(110, BRIEF + 0.5, set(RECEIVERS) - {lost})
+            night.record.troubles.append(Span(109, 115, trouble))
+            self.assertEqual(night.list_promises(), promises)
 
     def test_a_late_message(self):
         self.assert_always_found({3, 4}, lambda night, to: night.remove(to, 10).add(make_message(to, 10, 3 * ALLOWANCE + 1)))
@@ -133,6 +148,14 @@ class Allowances(unittest.TestCase):
     def test_each_one_is_documented(self):
         self.assertEqual([allowance for allowance in ALLOWANCES if not allowance.is_documented()], [])
 
+    def test_a_page_may_be_dropped_if_its_alert_ends_while_it_has_to_wait(self):
+        others = set(RECEIVERS) - {'pagerduty2'}
+        self.assertEqual(Night().add_occurrence(110, BRIEF + 0.5, others, delay=2).list_promises(), [])
+        for trouble in '', 'pagerduty2':
+            night = Night().add_occurrence(110, BRIEF + 0.5, others)
+            night.record.troubles.append(Span(109, 112, trouble))
+            self.assertEqual(night.list_promises(), [])
+
     def test_a_kill_allows_one_repetition_of_what_the_killed_member_has_just_sent(self):
         def list_promises(begin, sender, *delays):
             night = Night('kill', begin).remove('post', 50).add(make_message('post', 50, sender=sender))
@@ -166,6 +189,31 @@ class Allowances(unittest.TestCase):
             night = Night().add(make_message(to, 50, 21))
             night.record.causes.append(Cause(NEW_HANDLER, Span(70, 70), to='slack'))
             self.assertEqual(night.list_promises(), promises)
+
+
+class Coverage(unittest.TestCase):
+    def check(self, night, note, passes):
+        check_coverage(night.record, END, verdict := Verdict())
+        self.assertEqual((verdict.notes, not verdict.findings), ([note], passes))
+
+    def test_a_night_fails_if_under_half_of_its_occurrences_are_judged(self):
+        self.check(night := Night().add_occurrence(100, 1), '1 of 2 occurrences judged', True)
+        self.check(night.add_occurrence(110, 1), '1 of 3 occurrences judged', False)
+        self.check(night.add_occurrence(120, BRIEF + 0.5), '2 of 4 occurrences judged', True)
+
+    def test_an_occurrence_counts_only_if_both_the_pager_and_a_person_were_due(self):
+        for trouble in '', 'pagerduty2', 'ann':
+            night = Night()
+            night.record.troubles.append(Span(0, 100, trouble))
+            self.check(night, '0 of 1 occurrences judged', False)
+        night = Night()
+        night.alert.holds.append(Span(0, 100, 'silence'))
+        self.check(night, '0 of 1 occurrences judged', False)
+
+    def test_a_night_without_occurrences_fails(self):
+        night = Night()
+        night.record.alerts.clear()
+        self.check(night, '0 of 0 occurrences judged', False)
 
 
 if __name__ == '__main__':

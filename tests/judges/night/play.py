@@ -6,7 +6,7 @@ import json
 import random
 import signal
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -17,8 +17,8 @@ from verdict import Verdict
 
 from .allowances import BOTH_SIDES, IN_PROGRESS, NEW_HANDLER, NEW_SHIFT
 from .calls import CallNight
-from .judge import ALLOWANCE, Fault, judge, timeline
-from .record import CRITICAL, EVER, KINDS, LEVELS, OK, PEOPLE, STEPS, WARNING, Alert, Cause, Receiver, Record, Rule, Span, length, without
+from .judge import ALLOWANCE, Fault, check_coverage, judge, list_due_pages, timeline
+from .record import CRITICAL, EVER, JOINING, KINDS, LEVELS, OK, PEOPLE, STEPS, WARNING, Alert, Cause, Receiver, Record, Rule, Span, length, without
 from .services import Services
 
 # Each action is a method of Night; the number is its weight. Traits are properties of hosts, rules and people. See README.md.
@@ -29,6 +29,9 @@ TRAITS = ('oncall', 'late', 'ahead', 'rare', 'inhibit', 'no-recoveries', 'count'
           'ack-worse', 'ack-end', 'silence-end', 'quick-release', 'overlap', 'named-twice', 'groups')
 TICK, SECONDS, STEADY = .5, 40, 5  # STEADY: a level lasts for at least so many accepted points
 IDLE = 5  # seconds after which the barrier deletes a silent host
+CUT_SHORT = .2  # the share of the ended occurrences whose page need not have been due
+EARLY_ACKS = 3  # open alerts that may be acknowledged before their page is due
+LONGEST_REST = 60  # seconds for which the night waits for calm time in the end
 ACTIONS = (*WEIGHTS, *TRAITS)
 GROUPING = {'group': {'by': ['alertname'], 'wait': '500ms', 'interval': '1s'},
             'title': '{{ range .Alerts }}{{ if eq .Status "firing" }}{{ .Labels.severity | toUpper }} {{ .Annotations.summary }}'
@@ -96,6 +99,7 @@ class Night:
         self.record.receivers += [Receiver(name, 'person') for name in PEOPLE if 'oncall' in self.has]
         self.live = {(rule.name, host): self.new_alert(rule, host) for rule in self.rules for host in rule.hosts}
         self.steady: dict[str, int] = collections.defaultdict(lambda: STEADY)  # event ID: points since something changed
+        self.cut_short = 0  # occurrences that have ended before their page was due
         self.handlers: dict[str, tuple[str, Receiver | None]] = {}  # ID: topic and receiver; None: the schedule
         self.silences: dict[str, Span] = {}
         self.overrides: dict[str, str] = {}  # ID: person; the latest one last
@@ -116,6 +120,18 @@ class Night:
     def pick(self, fits: Callable[[Alert], object]) -> Alert | None:
         return self.r.choice([a for a in self.live.values() if a.rule.name not in ('up', 'ping') and a.id not in self.gone and fits(a)] or [None])
 
+    def count_unjudged(self, alerts: Iterable[Alert]) -> int:
+        """Counts the open alerts that could still go without a page. The last second is left out, as a trouble may yet cover it."""
+        return sum(not all(list_due_pages(self.record, a, a.occurrences()[-1], self.record.now() - 2 * TICK)) for a in alerts if a.level)
+
+    def ask_to_end(self, *alerts: Alert) -> bool:
+        """Returns whether the alerts may recover now. Most occurrences must last until they can be judged, however many troubles the night has."""
+        cut_short = self.cut_short + self.count_unjudged(alerts)
+        if cut_short > CUT_SHORT * sum(o.end < EVER for a in self.record.alerts.values() for o in a.occurrences()):
+            return False
+        self.cut_short = cut_short
+        return True
+
     # ---- hosts ----
 
     def next_level(self, alert: Alert, resting: bool) -> int:
@@ -130,7 +146,7 @@ class Night:
             return alert.level
         if level == OK and 'silence-end' not in self.has and any(h.what == 'silence' and h.end == EVER for h in alert.holds):
             return alert.level
-        return level
+        return level if level != OK or self.ask_to_end(alert) else alert.level
 
     def change(self, alert: Alert, at: float, level: int) -> None:
         if alert.rule.name == 'up' and OK in (level, alert.level):
@@ -171,7 +187,7 @@ class Night:
     def storm(self) -> None:
         """Most hosts of a task fail at once, or all recover."""
         hosts = [a for a in self.live.values() if a.rule.trait == 'storm']
-        if all(self.steady[a.id] >= 2 * STEADY for a in hosts):
+        if all(self.steady[a.id] >= 2 * STEADY for a in hosts) and self.ask_to_end(*hosts):
             failed = [a for a in hosts if a.level]
             for alert in failed or self.r.sample(hosts, 15):
                 self.change(alert, self.record.now(), OK if failed else CRITICAL)
@@ -223,7 +239,8 @@ class Night:
     def ack(self) -> None:
         member, who = self.member(), self.r.choice(PEOPLE[:3])
         seen = {(e['id'], e['level']) for e in ask(member, 'GET', 'alerts/events?limit=1000')['events']}
-        if alert := self.pick(lambda a: (a.id, LEVELS[a.level]) in seen and a.level and not a.ack() and self.steady[a.id] >= 3):
+        alert = self.pick(lambda a: (a.id, LEVELS[a.level]) in seen and a.level and not a.ack() and self.steady[a.id] >= 3)
+        if alert and self.count_unjudged(a for a in self.live.values() if a.ack() or a is alert) <= EARLY_ACKS:
             hold = Span(self.record.now(), what=who, level=alert.level)
             if ask(member, 'POST', 'alerts/take', {'alerts': [{'topic': alert.rule.name, 'id': alert.id}], 'by': who}, absent=False):
                 alert.holds.append(hold)
@@ -376,7 +393,7 @@ class Night:
         def restart() -> None:
             member.end(how)
             time.sleep(pause)
-            self.record.troubles.append(trouble := Span(self.record.now()))
+            self.record.troubles.append(trouble := Span(self.record.now(), what=JOINING if self.members[1:] else ''))
             member.start(ready=True)
             trouble.end = self.restarted = self.record.now() + 2
         self.restart = self.background.submit(restart)
@@ -469,6 +486,9 @@ class Night:
             self.tick(resting=True)
             if self.restart.done():
                 self.unsilence()
+        end = self.record.now() + LONGEST_REST
+        while self.count_unjudged(a for a in self.live.values() if not a.ack()) and self.record.now() < end:
+            self.tick(resting=True)
         for wait in (max(STEPS.values()) + ALLOWANCE + 1, ALLOWANCE):  # the second wait tells late from missing
             end = self.record.now() + wait
             while self.record.now() < end:
@@ -496,8 +516,8 @@ def play_night(night: Night, verbose: bool, verdict: Verdict) -> None:
             lines += timeline(night.record, fault)
         verdict.find(kind, '\n    '.join(lines))
     verdict.note_excused(collections.Counter(kind for kind, *_ in night.record.excused))
-    verdict.notes.append(f'{sum(len(a.occurrences()) for a in alerts)} occurrences, {sum(len(a.messages) for a in alerts)} messages, '
-                         f'{sum(f.late for f in faults)} late')
+    check_coverage(night.record, night.record.points[-1], verdict)
+    verdict.notes.append(f'{sum(len(a.messages) for a in alerts)} messages, {sum(f.late for f in faults)} late')
 
 
 def play(options: argparse.Namespace, case: str, without: set[str], folder: Path, verdict: Verdict) -> None:
