@@ -409,10 +409,10 @@ class Both(ImpairingStage):
             time.sleep(2)
 
     def has_only_true_problems(self, member: Member) -> bool:
-        """The problem about a crowded member lasts for a minute after its cause."""
+        """The problem about a crowded member lasts for a minute after its cause. Only the other members name that member."""
         problems = fetch_list(member, '/cluster/status', 'problem-list') or []
         serious = [p for p in problems if p['severity'] != 'warning']
-        return bool(serious) and all(p['name'] == 'ConnectionsWait' and any(name in p['text'] for name in self.crowded) for p in serious)
+        return bool(serious) and all(p['name'] == 'ConnectionsWait' and any(name in member.name + p['text'] for name in self.crowded) for p in serious)
 
     def facts(self) -> dict:
         """All that the judge needs. Times are seconds since the first point."""
