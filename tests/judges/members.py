@@ -213,6 +213,13 @@ class Cluster:
         owners = self.members[0].must('kapacitor-ctl', 'topic', 'owners', topic)
         return sorted(self.members, key=lambda member: len(owners.partition(member.name)[0]))
 
+    def has_one_view(self) -> bool:
+        """A member that stands back keeps the number of its last view, which may equal that of the others."""
+        members = [member for member in self.members if member.well]
+        stats = [member.stats('kapacitor_alerts') for member in members]
+        return len({s['view'] for s in stats}) == 1 and sum(s['leads'] for s in stats) == 1 and \
+            not any('stands back' in member.call('GET', '/ready')[1] for member in members)
+
     def other(self, member: Member) -> Member:
         return next(m for m in self.members if m is not member and m.well)
 

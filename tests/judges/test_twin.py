@@ -242,6 +242,9 @@ class Allowances(unittest.TestCase):
             cluster = [first, repeat(first, sender, END + 25), send(90, 'OK')]
             self.assertNotEqual(find('partition', stream, cluster, [first, cluster[2]]), set(), (stream, sender))
             self.assertEqual(find('partition', stream, cluster, [first, cluster[2]], **slow), set(), (stream, sender))
+        for later, findings in (15, set()), (25, {'twice'}):
+            facts = make_facts('partition', EXACT[0], [first, repeat(first, 'a', END + later)], [first])
+            self.assertEqual((list_findings(facts), list_findings(facts, is_timed=False)), ({'twice'}, findings))
         self.check_repeats('freeze', 12, [('b', 17), ('b', 40)], False)
         self.check_repeats('freeze', 12, [('b', 17), ('b', 71)], False)
 

@@ -36,7 +36,7 @@ ACTIONS = (*WEIGHTS, *TRAITS)
 GROUPING = {'group': {'by': ['alertname'], 'wait': '500ms', 'interval': '1s'},
             'title': '{{ range .Alerts }}{{ if eq .Status "firing" }}{{ .Labels.severity | toUpper }} {{ .Annotations.summary }}'
                      '{{ else }}OK {{ .Labels.id }}{{ end }};{{ end }}'}
-RESPONSE_WITHIN = 25  # seconds
+RESPONSE_WITHIN, MERGE_WITHIN = 25, 30  # seconds
 CONFIG = '''[alert]
 single-messages = 0  # The judge follows each alert through Slack.
 [[influxdb]]
@@ -421,7 +421,12 @@ class Night:
         while self.record.now() < now + seconds:
             self.tick()
         self.cluster.network.heal()
-        span.end = self.record.now() + MERGE
+        healed, span.end = self.record.now(), EVER
+        while not self.cluster.has_one_view():
+            if self.record.now() > healed + MERGE_WITHIN:
+                raise Broken(f'the members have not merged {MERGE_WITHIN} s after the partition')
+            self.tick()
+        span.end = self.record.now() + MERGE  # What the losing side has sent last may still be on its way.
         while self.is_parted():
             self.tick()
         self.alone = None

@@ -131,20 +131,13 @@ class ImpairingStage(Stage):
             (member.folder / 'stalled-disk').unlink(missing_ok=True)
             member.trouble = ''
 
-    def has_one_view(self) -> bool:
-        """A member that stands back keeps the number of its last view, which may equal that of the others."""
-        members = [member for member in self.cluster.members if member.well]
-        stats = [member.stats('kapacitor_alerts') for member in members]
-        return len({s['view'] for s in stats}) == 1 and sum(s['leads'] for s in stats) == 1 and \
-            not any('stands back' in member.call('GET', '/ready')[1] for member in members)
-
     def heal(self) -> None:
         """Members that a poor connection has parted test it before they merge, so their partition ends with their next view."""
         super().heal()
         self.relieve()
         if self.disconnected:
             self.disconnected, healed = '', time.monotonic()
-            while not self.has_one_view() and time.monotonic() < healed + CONVERGE:
+            while not self.cluster.has_one_view() and time.monotonic() < healed + CONVERGE:
                 time.sleep(0.2)
             self.rejoined_after.append(time.monotonic() - healed)
             self.poor_links.append((self.disconnected_since, time.monotonic()))

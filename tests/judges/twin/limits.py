@@ -45,6 +45,7 @@ class Limits:
         self.sides = Sides(facts)
         self.reunions = {end: self.sides.find_reunion(end, PROMISED) for _, end in facts['splits']}
         self.lag = self.report + facts['late']      # seconds by which the judge may misdate a message against a change of the sides
+        self.backlog = (PAUSE if is_timed else 2 * PAUSE) + facts['late']       # seconds after a merge in which its messages arrive
 
     # --- Partitions ---
 
@@ -58,7 +59,7 @@ class Limits:
         return [Merge(max(left, since), joined) for left, joined in self.sides.merges if since < joined and left < end + PROMISED]
 
     def follows_merge(self, message: Message, merges: list[Merge]) -> bool:
-        return any(left - self.lag < message.came < joined + PAUSE + self.facts['late'] for left, joined in merges)
+        return any(left - self.lag < message.came < joined + self.backlog for left, joined in merges)
 
     def is_from_other_side(self, message: Message, member: str) -> bool:
         """Returns whether the member could not learn of the message. One that arrives in a merge was sent before it."""
@@ -114,7 +115,7 @@ class Limits:
         for begin, end in {partition for m in copies for partition in self.find_partitions(m.came)}:
             inside = [m for m in copies if m.came > begin - 0.5]
             # What a side has raised before the merge may still be waiting then.
-            if not own_copies and len(inside) == 1 and again.came < self.reunions[end] + PAUSE + self.facts['late'] and \
+            if not own_copies and len(inside) == 1 and again.came < self.reunions[end] + self.backlog and \
                     self.keeps_order(again, inside + [m for m in earlier if m.time > again.time]):
                 return BOTH_SIDES
             if is_latest and self.follows_merge(again, self.list_merges(begin, end)):
@@ -179,7 +180,7 @@ class Limits:
 
     def excuse_uncollected(self, due: Message) -> Allowance | None:
         """The events that `aggregate` holds in memory are lost when their side merges or fails, or when all members are down."""
-        merges = [(left - PAUSE, joined) for partition in self.facts['splits'] for left, joined in self.list_merges(*partition)]
+        merges = [(min(left, end - 1) - PAUSE, joined) for begin, end in self.facts['splits'] for left, joined in self.list_merges(begin, end)]
         ends = merges + self.facts['splits'] * bool(self.facts['returns']) + self.facts['outages']
         return UNCOLLECTED if any(begin - COLLECT - 1 < due.time < end + MERGE for begin, end in ends) else None
 

@@ -363,7 +363,7 @@ class Both(ImpairingStage):
         self.check_alive()
         end_watch()
         facts = self.facts()
-        if not self.has_one_view():
+        if not self.cluster.has_one_view():
             self.verdict.find('several views')
         self.verdict.notes += [f'waited {seconds:.1f} s for one view after the repair' for seconds in self.rejoined_after]
         if senders:
