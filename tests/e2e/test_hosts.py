@@ -371,8 +371,8 @@ class Devices(Site):
             wait_settled(self.members)
             wait_equal('the first incident', list_actions, dict.fromkeys(keys, 'open'))
         self.member.write(last, precision='s')
-        # A refused recovery does not stop the page, and one that has failed for the moment is retried.
-        expected = dict.fromkeys(keys, 'open close open') | {'victorops': 'open close close open'}
+        # A recovery that has failed for the moment is retried. A refused one does not stop the page, but both are repeated.
+        expected = dict.fromkeys(keys, 'open close open') | {'victorops': 'open close close open', 'jsm': 'open close open close open'}
         wait_equal('the new incident', list_actions, expected)
         wait_delivered(self.members)
         self.assertEqual({(action, key is not None) for _, action, key in requests}, {('open', True), ('close', False)})
