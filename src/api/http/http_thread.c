@@ -4,6 +4,7 @@
 #include "api/http/http_thread.h"
 
 #include "api/http/admission.h"
+#include "api/http/handshakes.h"
 #include "base/memory/mem.h"
 #include "base/threads/thread.h"
 #include "base/threads/wakeups.h"
@@ -43,6 +44,7 @@ enum { MANY_CONNECTIONS = 32 };
 struct kap_http_thread {
     struct MHD_Daemon *daemon;
     struct kap_acceptor *acceptor;
+    struct kap_handshakes *handshakes;
     pthread_t thread;
     /* An eventfd that interrupts the thread's poll(). */
     int wake;
@@ -104,9 +106,17 @@ void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns
     }
 }
 
+void kap_http_thread_note_open(struct kap_client_pace *client, struct MHD_Connection *conn)
+{
+    kap_http_thread_note_client(client, 0);
+    kap_http_thread_classify_client(client, conn, true);
+    kap_handshake_begin(current->handshakes, conn, &client->handshake);
+}
+
 void kap_http_thread_note_close(const struct kap_client_pace *client)
 {
     struct kap_http_thread *t = current;
+    kap_handshake_end(client->handshake);
     if (t && client->urgent_ns >= t->no_pause_since_ns && --t->urgent_clients == 0)
         t->no_pause_until_ns = 0;
 }
@@ -185,7 +195,8 @@ static bool wait_for_work(struct kap_http_thread *t, int library_fd, bool has_qu
 {
     struct pollfd fds[] = { { .fd = library_fd, .events = POLLIN },
                             { .fd = t->wake, .events = POLLIN },
-                            { .fd = kap_acceptor_get_descriptor(t->acceptor), .events = POLLIN } };
+                            { .fd = kap_acceptor_get_descriptor(t->acceptor), .events = POLLIN },
+                            { .fd = kap_handshakes_get_descriptor(t->handshakes), .events = POLLIN } };
     int ms = choose_shorter_timeout(get_timeout_ms(t->daemon), kap_acceptor_get_timeout_ms(t->acceptor));
     if (t->watches || has_queued_writes)
         ms = choose_shorter_timeout(ms, WATCH_MS);
@@ -247,7 +258,9 @@ static void *run_event_loop(void *arg)
             begin_burst(t);
         kap_admission_begin_pass(t->admission);
         kap_acceptor_run_pass(t->acceptor, is_listener_idle);
+        kap_handshakes_resume_ready(t->handshakes);
         MHD_run(t->daemon);
+        kap_handshakes_suspend_waiting(t->handshakes);
         t->has_many_connections = count_connections(t) >= MANY_CONNECTIONS;
         if (t->watches)
             call_watches(t);
@@ -261,6 +274,7 @@ static void *run_event_loop(void *arg)
         is_listener_idle = !has_held_responses && wait_for_work(t, library_fd, has_queued_writes, pause_ms);
     }
     end_burst(t);
+    kap_handshakes_resume_all(t->handshakes);
     return NULL;
 }
 
@@ -268,6 +282,7 @@ static void thread_free(struct kap_http_thread *t)
 {
     kap_acceptor_free(t->acceptor);
     MHD_stop_daemon(t->daemon);
+    kap_handshakes_free(t->handshakes);
     kap_admission_free(t->admission);
     if (t->wake >= 0)
         close(t->wake);
@@ -285,7 +300,8 @@ enum kap_status kap_http_thread_start(const struct kap_acceptor_options *options
     t->admission = kap_admission_new();
     t->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     t->interactive_sockets = epoll_create1(EPOLL_CLOEXEC);
-    const bool is_ready = t->wake >= 0 && t->interactive_sockets >= 0;
+    t->handshakes = kap_handshakes_new();
+    const bool is_ready = t->wake >= 0 && t->interactive_sockets >= 0 && t->handshakes;
     const int error = is_ready ? kap_thread_start(&t->thread, "http", run_event_loop, t) : errno;
     if (error != 0) {
         thread_free(t);

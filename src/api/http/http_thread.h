@@ -32,6 +32,8 @@ struct kap_client_pace {
     bool is_interactive; /* The client's next request ends a pause. */
     bool has_written;    /* The client has begun a write on this connection. */
     unsigned refusals;   /* How many of its writes in a row have got 503 (admission.c). */
+    /* The unfinished TLS handshake (handshakes.h), or NULL. */
+    struct kap_handshake *handshake;
 };
 
 /* Reports that a client has sent data after being idle for `idle_ns`; pass 0 for a new connection or a large body.
@@ -41,7 +43,9 @@ void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns
 /* Reports whether a client is interactive, which means that its latest request was not a write. Such a client never
  * waits for a pause. Call it on the connection thread. */
 void kap_http_thread_classify_client(struct kap_client_pace *client, struct MHD_Connection *conn, bool is_interactive);
-/* Reports that the client's connection is closed. Does nothing outside a connection thread. */
+/* Reports a new connection. Call it on the connection thread. */
+void kap_http_thread_note_open(struct kap_client_pace *client, struct MHD_Connection *conn);
+/* Reports that the client's connection is closed. */
 void kap_http_thread_note_close(const struct kap_client_pace *client);
 
 /* Gathered writes form a burst (base/threads/wakeups.h), whose points go to the input log together at its end. A write

@@ -387,10 +387,8 @@ static void on_connection_change(void *ctx, struct MHD_Connection *conn, void **
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD);
     kap_admission_count_connection(kap_http_thread_get_admission(kap_http_thread_current()));
     *socket_ctx = info ? kap_connection_open(h->connections, info->connect_fd) : NULL;
-    if (*socket_ctx) {
-        kap_http_thread_note_client(kap_connection_get_pace(*socket_ctx), 0);
-        kap_http_thread_classify_client(kap_connection_get_pace(*socket_ctx), conn, true);
-    }
+    if (*socket_ctx)
+        kap_http_thread_note_open(kap_connection_get_pace(*socket_ctx), conn);
 }
 
 /* Creates the request when its first line has arrived. The library passes the result to the later callbacks. */

@@ -5,6 +5,7 @@ sources += files(
     'body_values.c',
     'certificate.c',
     'connections.c',
+    'handshakes.c',
     'header_limit.c',
     'http_thread.c',
     'httpd.c',
