@@ -5,10 +5,12 @@
 #include "base/daemon/problems.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
+#include "base/text/str.h"
 #include "base/time/clock.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -18,11 +20,20 @@ enum { RETRY_MS = 200 };
 /* Deferring connections is a problem once it has lasted this long, which the agents after a restart do not need. */
 #define PROBLEM_AFTER_NS KAP_MINUTE
 
+/* A bit for each hash of an address, which is set if its latest client was an agent. All threads share it. With 150,000
+ * agents, one in fifty other clients is taken for an agent, until it has made a request. */
+static _Atomic uint8_t agent_addresses[1 << 20];
+
+/* Deferred connections, oldest first, in the form in which poll() finds those that their clients have left. */
+struct deferred_list {
+    struct pollfd *sockets;
+    size_t n, capacity;
+};
+
 struct kap_acceptor {
     struct kap_acceptor_options options;
-    /* The deferred connections, oldest first, in the form in which poll() finds those that their clients have left. */
-    struct pollfd *deferred;
-    size_t ndeferred, deferred_capacity;
+    /* The deferred connections from the addresses of agents, and from all others. */
+    struct deferred_list agents, others;
     /* The monotonic time since which connections have been deferred without a break. */
     int64_t deferring_since_ns;
     /* The monotonic time at which to accept again after a shortage, or 0 if there is none. */
@@ -41,44 +52,87 @@ static void report_waiting(const char *text)
     kap_problem_raise(KAP_PROBLEM_CONNECTIONS_WAIT, KAP_STR(""), "%s", text);
 }
 
+static size_t count_deferred(const struct kap_acceptor *a)
+{
+    return a->agents.n + a->others.n;
+}
+
 /* Returns how many further connections the thread may have. */
 static size_t count_free_places(const struct kap_acceptor *a)
 {
-    const size_t used = a->ndeferred +
+    const size_t used = count_deferred(a) +
                         MHD_get_daemon_info(a->options.daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
     return used < a->options.max_connections ? a->options.max_connections - used : 0;
 }
 
+/* --- The addresses of agents --- */
+
+/* Returns the number of the address's bit in `agent_addresses`. */
+static size_t find_address_bit(const void *address)
+{
+    const struct sockaddr_in *v4 = address;
+    const struct sockaddr_in6 *v6 = address;
+    const struct kap_str bytes = ((const struct sockaddr *)address)->sa_family == AF_INET6
+                                     ? kap_strn((const char *)&v6->sin6_addr, sizeof v6->sin6_addr)
+                                     : kap_strn((const char *)&v4->sin_addr, sizeof v4->sin_addr);
+    return kap_str_hash(bytes) % (8 * sizeof agent_addresses);
+}
+
+static bool is_agent_address(const struct sockaddr_storage *address)
+{
+    const size_t bit = find_address_bit(address);
+    return agent_addresses[bit / 8] >> bit % 8 & 1;
+}
+
+void kap_acceptor_note_client(const struct kap_acceptor *a, struct MHD_Connection *conn, bool is_agent)
+{
+    if (!a->options.uses_tls)
+        return;
+    const size_t bit = find_address_bit(MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr);
+    const uint8_t mask = (uint8_t)(1U << bit % 8);
+    if (is_agent)
+        agent_addresses[bit / 8] |= mask;
+    else
+        agent_addresses[bit / 8] &= (uint8_t)~mask;
+}
+
 /* --- Deferred connections --- */
 
-static void defer_connection(struct kap_acceptor *a, int fd)
+static void defer_connection(struct kap_acceptor *a, struct deferred_list *list, int fd)
 {
-    if (a->ndeferred == 0)
+    if (count_deferred(a) == 0)
         a->deferring_since_ns = read_mono();
-    KAP_GROW(a->deferred, a->deferred_capacity, a->ndeferred + 1);
-    a->deferred[a->ndeferred++] = (struct pollfd){ .fd = fd, .events = POLLRDHUP };
+    KAP_GROW(list->sockets, list->capacity, list->n + 1);
+    list->sockets[list->n++] = (struct pollfd){ .fd = fd, .events = POLLRDHUP };
 }
 
 /* Closes the deferred connections whose clients have left. Without a handshake, these have sent no request. */
-static void close_abandoned_connections(struct kap_acceptor *a)
+static void close_abandoned_connections(struct deferred_list *list)
 {
-    if (poll(a->deferred, a->ndeferred, 0) <= 0)
+    if (list->n == 0 || poll(list->sockets, list->n, 0) <= 0)
         return;
     size_t kept = 0;
-    for (size_t i = 0; i < a->ndeferred; i++) {
-        if (a->deferred[i].revents)
-            close(a->deferred[i].fd);
+    for (size_t i = 0; i < list->n; i++) {
+        if (list->sockets[i].revents)
+            close(list->sockets[i].fd);
         else
-            a->deferred[kept++] = a->deferred[i];
+            list->sockets[kept++] = list->sockets[i];
     }
-    a->ndeferred = kept;
+    list->n = kept;
 }
 
-/* Passes the newest deferred connection to the library, as its client is the most likely one to wait for the end. */
-static void resume_newest_connection(struct kap_acceptor *a)
+static void free_deferred_list(struct deferred_list *list)
 {
-    assert(a->ndeferred > 0);
-    const int fd = a->deferred[--a->ndeferred].fd;
+    for (size_t i = 0; i < list->n; i++)
+        close(list->sockets[i].fd);
+    kap_free(list->sockets);
+}
+
+/* Passes the newest connection of a list to the library, as its client is the most likely one to wait for the end. */
+static void resume_newest_connection(struct kap_acceptor *a, struct deferred_list *list)
+{
+    assert(list->n > 0);
+    const int fd = list->sockets[--list->n].fd;
     struct sockaddr_storage address;
     socklen_t size = sizeof address;
     if (getpeername(fd, (struct sockaddr *)&address, &size) == 0)
@@ -111,8 +165,10 @@ static unsigned accept_connections(struct kap_acceptor *a)
             note_failed_accept(a, errno);
             break;
         }
-        if (a->options.uses_tls && kap_socket_get_data_age(fd) >= KAP_CONNECTION_PATIENCE_NS) {
-            defer_connection(a, fd);
+        if (a->options.uses_tls && is_agent_address(&address)) {
+            defer_connection(a, &a->agents, fd);
+        } else if (a->options.uses_tls && kap_socket_get_data_age(fd) >= KAP_CONNECTION_PATIENCE_NS) {
+            defer_connection(a, &a->others, fd);
         } else {
             /* The library closes the socket, also after a failure. */
             (void)MHD_add_connection(a->options.daemon, fd, (struct sockaddr *)&address, size);
@@ -126,14 +182,19 @@ void kap_acceptor_run_pass(struct kap_acceptor *a, bool is_listener_idle)
 {
     const bool should_accept = a->retry_at_ns ? read_mono() >= a->retry_at_ns : !is_listener_idle;
     unsigned passed = should_accept ? accept_connections(a) : 0;
-    if (a->ndeferred == 0)
+    if (count_deferred(a) == 0)
         return;
     if (read_mono() - a->deferring_since_ns >= PROBLEM_AFTER_NS)
         report_waiting("more HTTPS clients connect than the server can complete TLS handshakes for: use a certificate "
                        "with an ECDSA key, let clients keep their connections, or add processors");
-    close_abandoned_connections(a);
-    for (; passed < KAP_ACCEPTS_PER_PASS && a->ndeferred > 0; passed++)
-        resume_newest_connection(a);
+    close_abandoned_connections(&a->others);
+    close_abandoned_connections(&a->agents);
+    if (a->agents.n > 0) { /* A person or a sender may share an agent's address, so these never wait for all others. */
+        resume_newest_connection(a, &a->agents);
+        passed++;
+    }
+    for (; passed < KAP_ACCEPTS_PER_PASS && count_deferred(a) > 0; passed++)
+        resume_newest_connection(a, a->others.n ? &a->others : &a->agents);
 }
 
 int kap_acceptor_get_descriptor(const struct kap_acceptor *a)
@@ -143,12 +204,12 @@ int kap_acceptor_get_descriptor(const struct kap_acceptor *a)
 
 int kap_acceptor_get_timeout_ms(const struct kap_acceptor *a)
 {
-    return a->ndeferred ? 0 : a->retry_at_ns ? RETRY_MS : -1;
+    return count_deferred(a) ? 0 : a->retry_at_ns ? RETRY_MS : -1;
 }
 
 bool kap_acceptor_is_overloaded(const struct kap_acceptor *a)
 {
-    return a->ndeferred && read_mono() - a->deferring_since_ns >= KAP_CONNECTION_PATIENCE_NS;
+    return count_deferred(a) && read_mono() - a->deferring_since_ns >= KAP_CONNECTION_PATIENCE_NS;
 }
 
 struct kap_acceptor *kap_acceptor_new(const struct kap_acceptor_options *options)
@@ -160,8 +221,7 @@ struct kap_acceptor *kap_acceptor_new(const struct kap_acceptor_options *options
 
 void kap_acceptor_free(struct kap_acceptor *a)
 {
-    for (size_t i = 0; i < a->ndeferred; i++)
-        close(a->deferred[i].fd);
-    kap_free(a->deferred);
+    free_deferred_list(&a->agents);
+    free_deferred_list(&a->others);
     kap_free(a);
 }

@@ -5,6 +5,10 @@
  * HTTPS connection that has waited for long is *deferred*: it gets its handshake when no newer one waits. The server
  * refuses no client, because it cannot tell a sender of alerts from an agent before the handshake.
  *
+ * Agents also connect again after each timeout in an overload, and may then far outnumber the handshakes that are
+ * possible. But by then the server knows their addresses. Connections from these are always deferred, and mostly come
+ * last, so that people and senders of alerts get through.
+ *
  * Threads: only the connection thread. */
 #ifndef KAP_API_HTTP_ACCEPTOR_H
 #define KAP_API_HTTP_ACCEPTOR_H
@@ -29,6 +33,8 @@ void kap_acceptor_free(struct kap_acceptor *a); /* Closes the deferred connectio
 
 /* Passes the next connections to the library. `is_listener_idle` says that no client is in the listen queue. */
 void kap_acceptor_run_pass(struct kap_acceptor *a, bool is_listener_idle);
+/* Records whether the address of a connection is that of an agent, as its request is a write of points. */
+void kap_acceptor_note_client(const struct kap_acceptor *a, struct MHD_Connection *conn, bool is_agent);
 /* Returns the descriptor that becomes readable when a client can be accepted, or -1 if there is no room for one. */
 int kap_acceptor_get_descriptor(const struct kap_acceptor *a);
 /* Returns the milliseconds after which the next pass must follow, or -1 if only that descriptor calls for one. */

@@ -13,7 +13,7 @@
 struct kap_handshakes;
 struct kap_handshake;
 
-struct kap_handshakes *kap_handshakes_new(void); /* Returns NULL with errno set if it gets no descriptor. */
+struct kap_handshakes *kap_handshakes_new(void);      /* Returns NULL with errno set if it gets no descriptor. */
 void kap_handshakes_free(struct kap_handshakes *all); /* All connections must be closed. Accepts NULL. */
 
 /* Follows the handshake of a new connection, if that uses TLS. `*handle` refers to the handshake until it ends, and is

@@ -106,13 +106,6 @@ void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns
     }
 }
 
-void kap_http_thread_note_open(struct kap_client_pace *client, struct MHD_Connection *conn)
-{
-    kap_http_thread_note_client(client, 0);
-    kap_http_thread_classify_client(client, conn, true);
-    kap_handshake_begin(current->handshakes, conn, &client->handshake);
-}
-
 void kap_http_thread_note_close(const struct kap_client_pace *client)
 {
     struct kap_http_thread *t = current;
@@ -128,13 +121,27 @@ static bool set_interactive(const struct kap_http_thread *t, int fd, bool is_int
     return epoll_ctl(t->interactive_sockets, is_interactive ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, fd, &event) == 0;
 }
 
-void kap_http_thread_classify_client(struct kap_client_pace *client, struct MHD_Connection *conn, bool is_interactive)
+static void set_client_interactive(struct kap_client_pace *client, struct MHD_Connection *conn, bool is_interactive)
 {
     if (client->is_interactive == is_interactive)
         return;
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD);
     if (info && set_interactive(current, info->connect_fd, is_interactive))
         client->is_interactive = is_interactive;
+}
+
+void kap_http_thread_classify_client(struct kap_client_pace *client, struct MHD_Connection *conn, bool is_interactive)
+{
+    if (is_interactive || client->is_interactive)
+        kap_acceptor_note_client(current->acceptor, conn, !is_interactive);
+    set_client_interactive(client, conn, is_interactive);
+}
+
+void kap_http_thread_note_open(struct kap_client_pace *client, struct MHD_Connection *conn)
+{
+    kap_http_thread_note_client(client, 0);
+    set_client_interactive(client, conn, true);
+    kap_handshake_begin(current->handshakes, conn, &client->handshake);
 }
 
 static unsigned count_connections(const struct kap_http_thread *t)

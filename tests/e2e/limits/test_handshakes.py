@@ -18,7 +18,14 @@ from problem_scene import edit_config
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 CLIENTS = 700  # Their handshakes take a processor several seconds.
+AGENT = '127.0.0.2'
 ALERTS = '[{"labels": {"alertname": "Backup"}}]'
+
+
+def read_if_exists(path):
+    with contextlib.suppress(OSError):
+        return path.read_text()
+    return ''
 
 
 class Handshakes(unittest.TestCase):
@@ -48,18 +55,18 @@ class Handshakes(unittest.TestCase):
             return self.request('GET', '/ready')[0] == 200
         return False
 
-    def begin_handshake(self):
-        plain = socket.create_connection(('127.0.0.1', self.server.http))
+    def begin_handshake(self, source='127.0.0.1'):
+        plain = socket.create_connection(('127.0.0.1', self.server.http), source_address=(source, 0))
         client = self.enterContext(self.context.wrap_socket(plain, server_hostname='localhost', do_handshake_on_connect=False))
         client.setblocking(False)
         self.assertRaises(ssl.SSLWantReadError, client.do_handshake)
         return client
 
-    def queue_clients(self, count):
-        """Returns clients that have waited in the listen queue for over a second."""
+    def queue_clients(self, count, later_agents=0):
+        """Returns clients that have waited in the listen queue for over a second, and then the agents that have connected after them."""
         self.server.process.send_signal(signal.SIGSTOP)
         os.waitpid(self.server.process.pid, os.WUNTRACED)
-        clients = [self.begin_handshake() for _ in range(count)]
+        clients = [self.begin_handshake() for _ in range(count)] + [self.begin_handshake(AGENT) for _ in range(later_agents)]
         time.sleep(1.2)
         self.server.process.send_signal(signal.SIGCONT)
         return clients
@@ -87,6 +94,31 @@ class Handshakes(unittest.TestCase):
         for client in waiting[1:]:
             client.close()
         self.assertEqual(self.post_alert(waiting[0]), b'200')
+
+    def test_a_sender_goes_before_agents_that_connect_again(self):
+        agent = self.begin_handshake(AGENT)
+        agent.settimeout(120)
+        agent.sendall(b'POST /write?db=machine HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nm v=1')
+        self.assertEqual(agent.recv(100).split()[1], b'204')
+        sender, oldest_agent, *agents = self.queue_clients(1, later_agents=CLIENTS)
+        self.assertTrue(select.select([sender], [], [], 120)[0])
+        self.assertLess(self.count_served(agents), CLIENTS - 10)  # The server begins ten handshakes at a time.
+        for client in agents:
+            client.close()
+        self.assertEqual(self.post_alert(sender), b'200')
+        self.assertEqual(self.post_alert(oldest_agent), b'200')
+
+    def test_the_server_sleeps_while_a_handshake_waits_for_its_client(self):
+        def is_sleeping():
+            before = (thread / 'schedstat').read_text()
+            time.sleep(.1)
+            return (thread / 'schedstat').read_text() == before and '(http) S' in (thread / 'stat').read_text()
+        thread, = (path for path in pathlib.Path(f'/proc/{self.server.process.pid}/task').iterdir() if '(http)' in read_if_exists(path / 'stat'))
+        slow, vanished = self.queue_clients(2)
+        wait_for('the server has responded', lambda: self.count_served([slow, vanished]) == 2, 60)
+        wait_for('the connection thread sleeps', is_sleeping, 60)
+        self.assertEqual(self.post_alert(slow), b'200')
+        self.server.stop()  # The other handshake is still unfinished.
 
     def test_a_few_clients_that_have_waited_are_no_overload(self):
         waiting = self.queue_clients(3)
