@@ -106,6 +106,7 @@ void kap_config_add_element(struct kap_config *c, struct kap_config_state *s)
     if (s->def->init)
         s->def->init(kap_config_element_at(s, s->n));
     s->given_values[s->n] = KAP_ARENA_ARRAY(c->arena, const struct kap_toml *, kap_config_count_props(s->def) + 1);
+    s->by_name = NULL;
     s->n++;
 }
 
@@ -247,6 +248,7 @@ static enum kap_status load_sections(struct kap_config *c, const struct kap_conf
     struct kap_config_auth *auth = kap_config_element_at(kap_config_find_section(c, KAP_STR("auth")), 0);
     if (auth->bcrypt_cost == 0) /* Kapacitor 1.6 and later write 0 to mean the default. */
         auth->bcrypt_cost = KAP_CONFIG_BCRYPT_COST;
+    kap_config_sort_elements(c);
     KAP_TRY(kap_config_check_all(c, args->strict, err));
     kap_config_precheck(c);
     return KAP_OK;

@@ -20,6 +20,8 @@ struct kap_config_state {
     void *elements;
     /* The TOML value that set each key, indexed by [element][property]. It is NULL where the key has its default. */
     const struct kap_toml ***given_values;
+    /* The indexes of the elements in byte order of their names, once the configuration is complete. */
+    const size_t *by_name;
     /* The file, the environment or an override has set this section. */
     bool is_given;
 };
@@ -52,6 +54,8 @@ void kap_config_add_element(struct kap_config *c, struct kap_config_state *s);
  * element, the new one does not inherit the defaults of the keys "default" and "url", nor that of "enabled" unless
  * `is_only_one` is true. */
 void kap_config_add_listed_element(struct kap_config *c, struct kap_config_state *s, bool is_only_one);
+/* Sets `by_name` in the sections that lack it. Call it when all elements have their names. */
+void kap_config_sort_elements(struct kap_config *c);
 /* Copies the values of the parsed file into the sections, and adds default elements for the sections that it lacks. */
 enum kap_status kap_config_read(struct kap_config *c, const struct kap_toml *root, struct kap_error *err);
 /* Sets one key of an element from a TOML value. The error message says which type of value is expected. */

@@ -323,6 +323,7 @@ enum kap_status kap_config_override(const struct kap_config *base, const struct 
                  changes[i].create ? 0 : (int)changes[i].element.n, changes[i].element.p);
         return KAP_EINVAL;
     }
+    kap_config_sort_elements(c);
     *ret = c;
     return KAP_OK;
 }
@@ -345,22 +346,34 @@ const struct kap_section *kap_config_overridable_at(const struct kap_config *c, 
     return at;
 }
 
+/* Compares two indexes of elements of the section `state`. Those with the same name keep their order. */
+static int compare_elements(const void *a, const void *b, void *state)
+{
+    const size_t x = *(const size_t *)a, y = *(const size_t *)b;
+    const int order = kap_str_cmp(get_element_name(state, x), get_element_name(state, y));
+    return order ? order : (x > y) - (x < y);
+}
+
+void kap_config_sort_elements(struct kap_config *c)
+{
+    for (struct kap_config_state *s = c->states; s < c->states + c->nstates; s++) {
+        if (s->by_name || s->n == 0)
+            continue;
+        size_t *indexes = KAP_ARENA_ARRAY(c->arena, size_t, s->n);
+        for (size_t i = 0; i < s->n; i++)
+            indexes[i] = i;
+        qsort_r(indexes, s->n, sizeof *indexes, compare_elements, s);
+        s->by_name = indexes;
+    }
+}
+
 bool kap_config_element_name(const struct kap_config *c, const char *section, size_t i, struct kap_str *ret_name,
                              size_t *ret_element)
 {
     const struct kap_config_state *s = kap_config_find_section(c, kap_str(section));
-    for (size_t e = 0; s && e < s->n; e++) {
-        const struct kap_str name = get_element_name(s, e);
-        size_t rank = 0;
-        for (size_t o = 0; o < s->n; o++) {
-            const int order = kap_str_cmp(get_element_name(s, o), name);
-            rank += order < 0 || (order == 0 && o < e);
-        }
-        if (rank == i) {
-            *ret_name = name;
-            *ret_element = e;
-            return true;
-        }
-    }
-    return false;
+    if (s == NULL || i >= s->n)
+        return false;
+    *ret_element = s->by_name[i];
+    *ret_name = get_element_name(s, *ret_element);
+    return true;
 }

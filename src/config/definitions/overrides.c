@@ -12,7 +12,8 @@
 #include <jansson.h>
 #include <stdatomic.h>
 
-#define MAX_OVERRIDES 10000
+/* Each change leaves a whole configuration in memory, as other threads may still read it. */
+#define MAX_OVERRIDES 1000
 
 struct kap_overrides {
     struct kap_overrides_options opt;
