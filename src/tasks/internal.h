@@ -268,8 +268,8 @@ void kap_definition_write_rule(const struct kap_definition *d, struct kap_json *
 /* Parses the stored JSON of a definition. The caller owns *ret. */
 enum kap_status kap_definition_decode(struct kap_str id, struct kap_str json, struct kap_definition **ret,
                                       struct kap_error *err);
-/* Parses the body of a request. Every mistake gives the message "invalid JSON", as in Kapacitor 1.5.7. After success,
- * release *ret with kap_task_request_done(). */
+/* Parses the body of a request. Only an exceeded limit gives another message than "invalid JSON", which is that of
+ * Kapacitor 1.5.7. After success, release *ret with kap_task_request_done(). */
 enum kap_status kap_task_request_parse(struct kap_str body, struct kap_task_request *ret, struct kap_error *err);
 void kap_task_request_done(struct kap_task_request *rq);
 

@@ -277,8 +277,12 @@ enum kap_status kap_task_request_parse(struct kap_str body, struct kap_task_requ
     const bool usable = json_is_object(ret->json) || json_is_null(ret->json);
     if (usable && read_request(ret, ret->json))
         return KAP_OK;
+    if (ret->vars_error.status == KAP_ELIMIT)
+        (void)kap_fail(err, KAP_EINVAL, "invalid vars: %s", ret->vars_error.msg);
+    else
+        (void)kap_fail(err, KAP_EINVAL, "invalid JSON");
     kap_task_request_done(ret);
-    return kap_fail(err, KAP_EINVAL, "invalid JSON");
+    return KAP_EINVAL;
 }
 
 void kap_task_request_done(struct kap_task_request *rq)

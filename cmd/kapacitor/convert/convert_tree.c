@@ -228,13 +228,15 @@ static void decode_secret(struct conversion *cv, const struct node *data)
 }
 
 /* Parses a configuration that is the text of a node, and returns its first document or NULL. Empty lines are put in
- * front of it, so that its line numbers continue from the line of its key in the outer file. */
+ * front of it, so that its line numbers continue from the line of its key in the outer file. They must not make the
+ * text too large. */
 static struct node *read_text_node(struct conversion *cv, const struct node *file)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    for (size_t i = 0; i < file->line; i++)
+    const struct kap_str own = kap_str(file->text + kap_utf8_bom_length(kap_str(file->text)));
+    while (text.n < file->line && text.n + own.n < (size_t)KAP_YAML_BYTES)
         kap_buf_addc(&text, '\n');
-    kap_buf_adds(&text, file->text + kap_utf8_bom_length(kap_str(file->text)));
+    kap_buf_add(&text, own);
     return cv->error.status == KAP_OK ? read_documents(cv, kap_buf_str(&text)) : NULL;
 }
 

@@ -496,11 +496,14 @@ static void finish_request(struct kap_scraper *s, struct target *t, CURLcode cod
     curl_easy_getinfo(t->request.easy, CURLINFO_RESPONSE_CODE, &status);
     curl_easy_getinfo(t->request.easy, CURLINFO_TOTAL_TIME, &seconds);
     const bool has_response = code == CURLE_OK && status == 200;
-    snprintf(why, sizeof why, "HTTP status %ld", status);
+    if (t->body.failed)
+        snprintf(why, sizeof why, "the response is larger than %zu bytes", BODY_BYTES);
+    else
+        snprintf(why, sizeof why, "HTTP status %ld", status);
     if (has_response)
         kap_prometheus_parse_metrics(kap_buf_str(&t->body), t->tags, t->ntags, t->requested_ns, &parsed);
     else
-        report_down(t, code == CURLE_OK ? why : curl_easy_strerror(code));
+        report_down(t, code == CURLE_OK || t->body.failed ? why : curl_easy_strerror(code));
     if (parsed.invalid)
         report_down(t, parsed.first_error.msg);
     /* A response that does not parse, such as a login page, counts as down. */

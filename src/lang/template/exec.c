@@ -72,13 +72,22 @@ static enum kap_status fail(struct state *s, const struct kap_tnode *n, const ch
                     kap_buf_str(&message).p);
 }
 
-/* Counts one step, and fails with KAP_ELIMIT if there are too many steps or too much output. */
+static enum kap_status check_output_size(struct state *s, const struct kap_tnode *n)
+{
+    if (s->out->failed || s->out->n - s->out_start > KAP_T_MAX_OUTPUT)
+        return kap_fail(s->err, KAP_ELIMIT, "template: %s:%zu: the output is over the limit of %zu bytes", s->t->name,
+                        kap_template_line(s->t, n->pos), s->out->failed ? s->out->max : KAP_T_MAX_OUTPUT);
+    return KAP_OK;
+}
+
+/* Counts one step, which is a block, a text, an action or an operand. Fails with KAP_ELIMIT if there are too many steps
+ * or too much output. */
 static enum kap_status count_step(struct state *s, const struct kap_tnode *n)
 {
-    if (++s->steps > KAP_T_MAX_STEPS || s->out->n - s->out_start > KAP_T_MAX_OUTPUT || s->out->failed)
-        return kap_fail(s->err, KAP_ELIMIT, "template: %s:%zu: the output or the number of steps is over the limit",
-                        s->t->name, kap_template_line(s->t, n->pos));
-    return KAP_OK;
+    if (++s->steps > KAP_T_MAX_STEPS)
+        return kap_fail(s->err, KAP_ELIMIT, "template: %s:%zu: it evaluates more than %d texts, actions and operands",
+                        s->t->name, kap_template_line(s->t, n->pos), KAP_T_MAX_STEPS);
+    return check_output_size(s, n);
 }
 
 /* --- Fields, methods and function calls --- */
@@ -459,11 +468,9 @@ static enum kap_status walk_root(struct state *s, struct kap_tvalue dot)
     if (s->t->render_error)
         return kap_fail(s->err, KAP_EINVAL, "%s", s->t->render_error);
     push_var(s, KAP_STR("$"), dot);
-    enum kap_status status = walk(s, dot, s->t->root);
+    const enum kap_status status = walk(s, dot, s->t->root);
     kap_free(s->vars);
-    if (status == KAP_OK && s->out->failed)
-        status = kap_fail(s->err, KAP_ELIMIT, "template: %s: the output is over the limit", s->t->name);
-    return status;
+    return status == KAP_OK ? check_output_size(s, s->t->root) : status;
 }
 
 enum kap_status kap_template_render(const struct kap_template *t, struct kap_tvalue dot, struct kap_arena *scratch,

@@ -15,7 +15,8 @@ import zipfile
 
 from cluster import ROOT, wait_equal, wait_for
 from endpoint import Endpoint
-from problem_scene import edit_config, restart
+from kafka_broker import Broker
+from problem_scene import Scene, edit_config, restart
 
 API = '/kapacitor/v1'
 
@@ -77,8 +78,7 @@ def open_peer(test, respond):
 
 
 def constant(file, name):
-    """Only compares the page with the source: for a limit that needs another program, a cluster or hours to reach, or that the server
-    does not keep exactly."""
+    """Only compares the page with the source: for a limit that takes hours or many machines to reach."""
     def probe(test, limit):
         value = re.search(rf'\b{name}(?: =)? ([^,;}}\n/]+)', (ROOT / file).read_text())[1]
         product, _, shift = value.partition('<<')
@@ -131,6 +131,19 @@ def fill(send, reason=None, step=1, margin=0):
     return heavy(probe)
 
 
+@heavy
+def write_to_cluster(test, limit):
+    """The limit counts the point as the members send it to each other."""
+    with Scene(test.server.build, 2) as scene:
+        def send(_, n):
+            return scene.members[1].request('POST', '/write?db=machine', f'm s="{"x" * n}"', timeout=120)
+        scene.start()
+        scene.add_handler('team', 'pages', test.pages)
+        scene.define('large', "stream|from().measurement('m')|eval(lambda: 1).as('v')" + make_alert('large'))
+        refused(send, '24 MiB', margin=1024)(test, limit)
+        test.await_page('large')
+
+
 def write_names(test, first):
     return write(test, '\n'.join('m ' + ','.join(f'f{i + k}=1' for k in range(64)) for i in range(first, first + 8192, 64)), 'machine')
 
@@ -167,6 +180,15 @@ def scrape(make_body):
 def make_wide_metric(n, name):
     """The name and the instance are labels too."""
     return name + '{' + ','.join(f'l{i}="x"' for i in range(n - 2)) + '} 1\n'
+
+
+def produce_message(test, n, name):
+    broker = Broker()
+    test.scene.callback(broker.close)
+    test.scene.define(name, f"stream|from().measurement('{name}')" + make_alert(name))
+    reconfigure(test, broker.make_config() + f'topics = ["{name}"]\n')
+    wait_for('the server reads the topic', lambda: broker.was_fetched, 60)
+    broker.send(f'{name} v=1\n' + make_comments(n - len(name) - 5), compress=lambda data: gzip.compress(data, 1))
 
 
 LARGE_UDF = f'''
@@ -278,6 +300,34 @@ def open_many_alerts(test, limit):
     test.assertEqual(test.request('POST', '/v2/alerts', body)[0], 202)
 
 
+def share_alert(test, limit):
+    """All groups but the oldest recover. The alert stays open only if that one was not replaced."""
+    for n in limit, limit + 1:
+        name, last = test.make_name(), test.make_name()
+        test.scene.define(name, f"""stream|from().measurement('{name}').groupBy('host')|alert().id('{{{{ index .Tags "host" | printf "%.8s" }}}}')
+                                    .crit(lambda: "v" > 0).stateChangesOnly().topic('team')""")
+        for first, value in (0, 1), (1, 0):
+            test.server.write('\n'.join(f'{name},host={name}-{i} v={value}' for i in range(first, n)))
+        test.server.write(f'{name},host={last} v=1')
+        test.await_page(last)
+        test.assertEqual(name in {event['id'] for event in test.server.get('/alerts/events')['events']}, n == limit)
+
+
+@heavy
+def notify_many_handlers(test, limit):
+    """Each handler must get the alert and its end, also if its entry in the notification log was replaced."""
+    def list_notified(level):
+        return {request.path for request in list(requests) if json.loads(request.body)['level'] == level}
+    for n in limit, limit + 1:
+        requests, name = [], test.make_name()
+        receiver = open_peer(test, lambda request, requests=requests: requests.append(request) or 200)
+        for i in range(n):
+            test.server.post(f'/alerts/topics/{name}/handlers', {'id': f'h{i}', 'kind': 'post', 'options': {'url': f'{receiver.url}/{i}'}})
+        for level, end in ('CRITICAL', '2100-01-01T00:00:00Z'), ('OK', '2020-01-01T00:00:00Z'):
+            test.request('POST', '/api/v2/alerts', [{'labels': {'alertname': name, 'topic': name}, 'endsAt': end}])
+            wait_equal(f'all handlers get {level}', lambda: len(list_notified(level)), n, 120)
+
+
 def page_schedules(test, limit):
     """The last handler matches only the second alert."""
     pages = test.scene.open_sink()
@@ -367,6 +417,21 @@ def make_long_var(n):
 
 def make_nested_template(n):
     return "stream|from()|alert().message('" + '{{if 1}}' * n + '{{end}}' * n + "')"
+
+
+def render_template(make_text):
+    """The template is the alert's message. `s` is a field of 4,096 bytes."""
+    def send(test, n, name):
+        test.server.post('/tasks', {'id': name, 'status': 'enabled', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}],
+                                    'script': f"var a = ''\nstream|from().measurement('{name}')" + make_alert(name) + '.message(a)',
+                                    'vars': {'a': {'type': 'string', 'value': make_text(n)}}})
+        test.server.write(f'{name} s="{"x" * 4096}"')
+    return send
+
+
+def make_steps(n):
+    """The whole template is a step, and an action with its operand is two."""
+    return '{{""}}' * ((n - 1) // 2) + 'x' * ((n - 1) % 2)
 
 
 def make_large_lambda(n):
@@ -485,7 +550,6 @@ def make_routes(n):
 
 
 def make_secret(n):
-    """The limit also counts a byte for each of the Secret's three lines."""
     text = make_routes(1)
     packed = base64.b64encode(gzip.compress((text + make_comments(n - len(text))).encode())).decode()
     return f'kind: Secret\ndata:\n  alertmanager.yaml.gz: {packed}\n'
@@ -565,15 +629,15 @@ PROBES = {
     'its body': [refused(post('/api/v2/alerts', lambda n: '[]'.ljust(n))), post_values],
     'a write, uncompressed': [refused(lambda test, n: write(test, make_comments(n))), post_remote_write],
     'a point': [refused(lambda test, n: write(test, 'm,t='.ljust(n - 1, 'x') + ' v=1'), margin=4),
-                constant('src/cluster/input/writes.h', 'KAP_CLUSTER_POINT_BYTES')],
+                write_to_cluster],
     'names since the start': [fill(write_names, 'names', step=8192, margin=8192),
                               fill(lambda test, i: write(test, 'm v=1', f'd{i}'), 'databases', margin=3)],
     'Graphite, OpenTSDB': [send_endless_line, send_line('graphite', lambda n: '.'.join('a' * n) + ' 1 1500000000'),
                            send_line('opentsdb', lambda n: 'put m 1500000000 1 ' + ' '.join(f't{i}=x' for i in range(n)))],
     'a scrape': [
-        logged(scrape(lambda n, name: f'{name} 1\n' + make_comments(n - len(name) - 3)), 'cannot scrape a target'),
+        logged(scrape(lambda n, name: f'{name} 1\n' + make_comments(n - len(name) - 3))),
         logged(scrape(make_wide_metric))],
-    'a message': [constant('src/inputs/kafka/consumer.c', 'MESSAGE_BYTES_MAX'), logged(answer_from_udf)],
+    'a message': [logged(produce_message, '64 MiB'), logged(answer_from_udf)],
     "InfluxDB's responses": [
         logged(answer_query("query('SELECT v FROM machine.autogen.m')", make_chunk)),
         logged(answer_flux(lambda n: ['x' * n]), 'record is too long', margin=64),
@@ -591,8 +655,7 @@ PROBES = {
                   cut_opsgenie(lambda n: {'tags': [f'Q{i}:x' for i in range(n)]}, r'Q\d+\b(?!:)'),
                   page_responders],
     'open alerts': [open_many_alerts],
-    "one alert's sources and destinations": [constant('src/alerts/state/table/active_alert.h', 'KAP_SOURCES_MAX'),
-                                             constant('src/alerts/state/table/active_alert.h', 'KAP_NFLOG_MAX')],
+    "one alert's sources and destinations": [share_alert, notify_many_handlers],
     "one alert's schedules": [page_schedules],
     'waiting on a member': [constant('src/protocol/replicated_log/commands.c', 'COMMANDS_MAX'),
                             constant('src/protocol/replicated_log/replog.c', 'config->max_pending :')],
@@ -601,7 +664,7 @@ PROBES = {
     'a cluster': [
         constant('src/base/daemon/members.h', 'KAP_MEMBERS_MAX'), constant('src/protocol/catalog/catalog.h', 'KAP_CATALOG_ENTRIES'),
         fill(post(API + '/alerts/silences', lambda i: {'topic': f'muted{i}', 'duration': '1h'})),
-        constant('src/config/definitions/overrides.c', 'MAX_OVERRIDES'),
+        fill(post(API + '/config/httppost', lambda i: {'add': {'endpoint': f'e{i}', 'url': 'http://localhost'}})),
         fill(lambda test, i: test.request('PUT', f'{API}/alerts/heartbeats/h{i}', {'interval': '1h', 'topic': 'team'}), margin=1)],
     'a definition': [
         refused(define_task(lambda n: "var a = ''\nstream|from().measurement(a)", make_long_var), margin=8192),
@@ -617,13 +680,13 @@ PROBES = {
     'a script': [refused(define_task(lambda n: 'stream|from()'.ljust(n))),
                  refused(define_task(lambda n: 'stream|from()' + '|log()' * (n - 2))),
                  refused(define_lambda(lambda n: '(' * n + 'TRUE' + ')' * n), margin=3),
-                 heavy(refused(define_task(lambda n: "var a = ['x']\nstream|from()", make_nested_lists), 'invalid JSON'))],
+                 refused(define_task(lambda n: "var a = ['x']\nstream|from()", make_nested_lists))],
     'a lambda': [refused(define_lambda(lambda n: '"v"' + ' OR "v"' * n), margin=10), refused(define_task(make_large_lambda), margin=3000),
                  refused(define_lambda(lambda n: f'"v" =~ /{"x" * n}/')), logged(replace_string)],
     'a template': [
         refused(define_task(lambda n: "var a = ''\nstream|from()|alert().message(a)", make_long_var, 'enabled')),
         refused(define_task(make_nested_template, status='enabled'), margin=1),
-        constant('src/lang/template/internal.h', 'KAP_T_MAX_OUTPUT'), constant('src/lang/template/internal.h', 'KAP_T_MAX_STEPS')],
+        logged(render_template(lambda n: '{{.Fields.s}}' * (n // 4096) + 'x' * (n % 4096))), logged(render_template(make_steps))],
     'an InfluxQL query': [refused(define_query(lambda n: 'SELECT v FROM other.autogen.m'.ljust(n))),
                           refused(define_query(lambda n: f'SELECT v{" + v" * n} FROM other.autogen.m'), 'too many operators'),
                           refused(define_query(lambda n: f'SELECT {"(" * n}v{")" * n} FROM other.autogen.m'), 'too deeply', margin=2)],
@@ -638,12 +701,12 @@ PROBES = {
         heavy(refused(read_yaml(lambda n: '[' + '1,' * (n - 3) + ']'))),
         heavy(refused(read_yaml(make_aliases)))],
     '`sideload`': [
-        constant('src/stream/nodes/sideload/sideload_source.c', 'FILE_BYTES_MAX'),
+        heavy(refused(sideload(lambda n: {'a.yml': 'v: 1\n' + make_comments(n - 5)}))),
         heavy(refused(sideload(lambda n: {f'{i}.yml': 'v: 1' for i in range(n)}))),
         heavy(refused(sideload(lambda n: {'a/' * n + 'a.yml': 'v: 1'})))],
     '`kapacitor convert`': [
         heavy(refused(convert(make_routes))),
-        heavy(refused(convert(make_secret), '16 MiB', margin=3))],
+        heavy(refused(convert(make_secret), '16 MiB'))],
     'a recording': [
         heavy(refused(replay('stream|from()', write_long_line), margin=1024, excess=128 << 10)),
         heavy(refused(replay("batch|query('SELECT v FROM d.r.m').period(1m).every(1m)", write_large_batch)))],

@@ -180,14 +180,13 @@ static enum kap_status parse_file(struct values *v, struct kap_str path, bool is
                : kap_wrap(err, "failed to unmarshal %s values \"%.*s\"", is_yaml ? "yaml" : "json", KAP_STR_ARG(path));
 }
 
-/* Appends the rest of the file to `text`. Fails if that exceeds the buffer's maximum size. */
+/* Appends the rest of the file to `text`. Fails if the file is too large. */
 static enum kap_status read_file(int fd, const char *path, struct kap_buf *text, struct kap_error *err)
 {
     for (;;) {
-        char *p = kap_buf_reserve(text, 65536);
-        if (!p)
+        if (text->n > FILE_BYTES_MAX)
             return kap_fail(err, KAP_ELIMIT, "values file \"%s\" is larger than %d bytes", path, FILE_BYTES_MAX);
-        const ssize_t got = read(fd, p, 65536);
+        const ssize_t got = read(fd, kap_buf_reserve(text, 65536), 65536);
         if (got < 0)
             return kap_fail(err, KAP_EIO, "failed to read values file \"%s\": %s", path, strerror(errno));
         if (got == 0)
@@ -209,7 +208,7 @@ static enum kap_status load_file(struct values *v, int dir, const char *name, co
     const int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return kap_fail(err, KAP_EIO, "failed to open values file \"%s\": %s", rel, strerror(errno));
-    KAP_AUTO_BUF struct kap_buf text = { .max = FILE_BYTES_MAX };
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
     enum kap_status status = read_file(fd, rel, &text, err);
     close(fd);
     if (status == KAP_OK)
