@@ -185,15 +185,17 @@ void kap_engine_renew_limit_problems(const struct kap_engine *e)
     static const struct {
         const char *loss, *what;
     } texts[KAP_LASTING_LIMITS] = {
-        [KAP_LIMIT_OF_NAMES] = { "fields and points with new names", "names of measurements, tags and fields" },
-        [KAP_LIMIT_OF_DATABASES] = { "points for new databases", "databases and retention policies" },
+        [KAP_LIMIT_OF_NAMES] = { "fields and points with new names are dropped, and meanwhile silent hosts may not be "
+                                 "reported",
+                                 "names of measurements, tags and fields" },
+        [KAP_LIMIT_OF_DATABASES] = { "points for new databases are dropped", "databases and retention policies" },
     };
     for (size_t i = 0; i < KAP_LASTING_LIMITS; i++) {
         const struct kap_sym *database = e->control_entries->limited[i];
         if (!database)
             continue;
         kap_problem_raise(KAP_PROBLEM_WRITES_REFUSED, kap_sym_str(database),
-                          "%s are dropped, first in a write to database %s, as there are too many %s: stop the writer "
+                          "%s. That began with a write to database %s, as there are too many %s: stop the writer "
                           "that keeps creating new ones, and then restart the server",
                           texts[i].loss, database->s, texts[i].what);
         kap_problem_limit_delay(KAP_PROBLEM_WRITES_REFUSED, kap_sym_str(database), 0);
