@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 PERIOD_US, MIN_QUOTA_US = 100_000, 1000  # These are the kernel's default and its limit.
+MAX_WEIGHT = 10_000  # This is the limit of version 2. It is ten times the default of version 1.
 
 
 def find_hierarchy() -> tuple[Path, bool]:
@@ -36,6 +37,8 @@ def limit_processor_time(pid: int) -> Iterator[Callable[[float], None]]:
         former = hierarchy
     group.mkdir()
     try:
+        # With the default weight, other work on the machine would leave the process less than its quota.
+        (group / ('cpu.weight' if is_version_2 else 'cpu.shares')).write_text(str(MAX_WEIGHT))
         (group / 'cgroup.procs').write_text(str(pid))
         yield set_quota
     finally:
