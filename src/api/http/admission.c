@@ -250,7 +250,7 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
     const bool is_strict = now_ns < q->strict_until_ns;
     const int64_t waited_ns = take_kernel_wait(rq, is_strict);
     a->lag_ns = KAP_MAX(a->lag_ns, waited_ns);
-    rq->ticket.is_thread_behind = waited_ns >= BEHIND_NS;
+    rq->ticket.lag_ns = waited_ns >= BEHIND_NS ? KAP_MIN(waited_ns, MAX_QUEUED_NS) : 0;
     const bool is_busy = KAP_MAX(a->readers, a->previous_readers) >= MAX_READERS ||
                          now_ns - a->pass_began_ns > MAX_PASS_NS;
     const bool is_hopeless = is_full(q, count_refusals(q, rq)) || waited_ns > MAX_QUEUED_NS;
@@ -434,7 +434,7 @@ void kap_admission_begin_pass(struct kap_admission *a)
 
 bool kap_admission_has_waited_unread(const struct kap_request *rq)
 {
-    return rq->ticket.is_thread_behind;
+    return rq->ticket.lag_ns > 0;
 }
 
 uint64_t kap_admission_get_pass(const struct kap_admission *a)

@@ -50,8 +50,9 @@ struct kap_admission_ticket {
     uint64_t admitted_before;
     /* How long the write was queued. */
     int64_t queued_ns;
-    /* The write has waited for so long in the kernel that the thread counts as behind. */
-    bool is_thread_behind;
+    /* The write's wait in the kernel, up to that for which it is refused. It is 0 unless the thread counts as behind.
+     */
+    int64_t lag_ns;
     /* The size of the decompressed body once the write is pending, and that of all pending writes at that moment. */
     size_t bytes, backlog_bytes;
 };

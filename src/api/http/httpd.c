@@ -448,7 +448,7 @@ void kap_request_report_overload(const struct kap_request *rq)
         return;
     const struct kap_str database = kap_request_find_database(rq);
     if (database.n && kap_request_may_write(rq, database))
-        h->on_overload(h->overload_ctx, database, rq->ticket.is_thread_behind);
+        h->on_overload(h->overload_ctx, database, rq->ticket.lag_ns);
 }
 
 static void on_request_end(void *ctx, struct MHD_Connection *conn, void **con_cls, enum MHD_RequestTerminationCode why)
@@ -679,7 +679,7 @@ static enum MHD_Result on_body_complete(struct kap_request *rq)
     }
     if (rq->suspended) /* A suspended request belongs to another thread. */
         return MHD_YES;
-    rq->awaited_burst = is_write(rq) ? kap_http_thread_await_burst(rq->thread) : 0;
+    rq->awaited_burst = is_write(rq) && !rq->is_body_refused ? kap_http_thread_await_burst(rq->thread) : 0;
     return rq->awaited_burst ? MHD_YES : send_response(rq);
 }
 

@@ -52,7 +52,7 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
 /* Reports that a write to `database` was refused because of overload: to the tasks, in the server's log, and as a
  * problem of the server. If the connection thread is behind, it also slows the workers. This is the callback for
  * kap_httpd_on_overload(), and `api` is the struct kap_api. */
-void kap_write_report_overload(void *api, struct kap_str database, bool is_thread_behind);
+void kap_write_report_overload(void *api, struct kap_str database, int64_t lag_ns);
 
 /* These four functions implement a route's struct kap_intake, which parses line protocol while the body is still being
  * received. kap_api_write() then uses the parsed points.

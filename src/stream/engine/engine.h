@@ -296,9 +296,9 @@ enum kap_status kap_engine_loop_back(struct kap_engine *e, const struct kap_poin
 /* Waits until all input that was accepted before the call has been processed. For tests and for a clean shutdown. It
  * gives up on points from kap_engine_loop_back() when the shutdown is overdue. */
 void kap_engine_drain(struct kap_engine *e);
-/* Makes the workers run at a fifth of their speed for the next 0.3 s, because another thread urgently needs processor
- * time. Any thread may call it. */
-void kap_engine_slow_workers(struct kap_engine *e);
+/* Slows the workers for the next `lag_ns`, because another thread is so far behind, and urgently needs processor time.
+ * The longer that is, the slower they run, but they never stop. Any thread may call it. */
+void kap_engine_slow_workers(struct kap_engine *e, int64_t lag_ns);
 
 /* Registers `fn` to receive the points of some databases and retention policies, for stream recordings. It is called on
  * a worker for each point in order, with `p->group` NULL. Returns a handle for kap_engine_untap(), after whose return

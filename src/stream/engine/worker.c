@@ -65,12 +65,11 @@ enum { POINTS_AHEAD = 24 };
 #define STEADY_NS (250 * KAP_MS)
 enum { GATHER_TASKS = 8, GATHER_WRITES = 40, GATHER_BYTES = 512 << 10 };
 
-/* For SLOWED_NS after kap_engine_slow_workers(), a worker pauses after each message for PAUSE_FACTOR times as long as
- * it has taken, but at most for MAX_PAUSE_NS. A lower priority would not do, as an unprivileged process cannot raise it
+/* A slowed worker pauses after each message for as long as it has taken, once for each LAG_PER_PAUSE_NS by which the
+ * other thread is behind, but at most for that lag. With a fixed ratio, the work that tasks do once a minute would make
+ * that thread miss its clients' timeouts. A lower priority would not do, as an unprivileged process cannot raise it
  * again. */
-#define SLOWED_NS (300 * KAP_MS)
-#define MAX_PAUSE_NS (200 * KAP_MS)
-enum { PAUSE_FACTOR = 4 };
+#define LAG_PER_PAUSE_NS (25 * KAP_MS)
 
 /* --- The message queue --- */
 
@@ -621,9 +620,11 @@ static void update_idle(struct kap_worker *w, bool has_messages)
     }
 }
 
-void kap_engine_slow_workers(struct kap_engine *e)
+void kap_engine_slow_workers(struct kap_engine *e, int64_t lag_ns)
 {
-    e->slowed_until_ns = kap_clock_mono(e->clock) + SLOWED_NS;
+    const int64_t until_ns = kap_clock_mono(e->clock) + lag_ns;
+    if (until_ns > e->slowed_until_ns) /* If two threads race, their next calls correct the result. */
+        e->slowed_until_ns = until_ns;
 }
 
 /* Processes a message, and then pauses if the workers are slowed. */
@@ -636,8 +637,10 @@ static void run_message(struct kap_worker *w, struct kap_msg *m)
     m->run(w, m);
     bundle_alerts(w, false);
     kap_progress_made();
-    if (began_ns < slowed_until_ns)
-        kap_sleep(KAP_MIN(PAUSE_FACTOR * (kap_clock_mono(e->clock) - began_ns), MAX_PAUSE_NS));
+    if (began_ns >= slowed_until_ns)
+        return;
+    const int64_t lag_ns = slowed_until_ns - began_ns, took_ns = kap_clock_mono(e->clock) - began_ns;
+    kap_sleep(KAP_MIN(lag_ns / LAG_PER_PAUSE_NS * took_ns, lag_ns));
 }
 
 static _Thread_local struct kap_worker *self;

@@ -288,9 +288,9 @@ TEST(a_slowed_worker_pauses_but_still_alerts)
     const uint64_t tap = kap_engine_tap(s.engine, &(struct kap_dbrp){ KAP_STR("db"), KAP_STR("rp") }, 1, take_50_ms,
                                         NULL);
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
-    kap_engine_slow_workers(s.engine);
+    kap_engine_slow_workers(s.engine, 900 * KAP_MS);
     write_lines(&s, "m,host=a v=1 1\nm,host=a v=1 2\n");
-    assert_true(kap_clock_mono(&kap_clock_system) - began_ns >= 200 * KAP_MS);
+    assert_true(kap_clock_mono(&kap_clock_system) - began_ns >= 600 * KAP_MS);
     assert_int_equal(s.events, 1);
     kap_engine_untap(s.engine, tap);
     kap_engine_free(s.engine);
