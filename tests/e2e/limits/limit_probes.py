@@ -300,17 +300,20 @@ def open_many_alerts(test, limit):
     test.assertEqual(test.request('POST', '/v2/alerts', body)[0], 202)
 
 
+@heavy
 def share_alert(test, limit):
     """All groups but the oldest recover. The alert stays open only if that one was not replaced."""
+    def list_open():
+        return {event['id'] for event in test.server.get('/alerts/events')['events']}
     for n in limit, limit + 1:
         name, last = test.make_name(), test.make_name()
         test.scene.define(name, f"""stream|from().measurement('{name}').groupBy('host')|alert().id('{{{{ index .Tags "host" | printf "%.8s" }}}}')
-                                    .crit(lambda: "v" > 0).stateChangesOnly().topic('team')""")
+                                    .crit(lambda: "v" > 0).stateChangesOnly().topic('storm')""")
         for first, value in (0, 1), (1, 0):
             test.server.write('\n'.join(f'{name},host={name}-{i} v={value}' for i in range(first, n)))
         test.server.write(f'{name},host={last} v=1')
-        test.await_page(last)
-        test.assertEqual(name in {event['id'] for event in test.server.get('/alerts/events')['events']}, n == limit)
+        wait_for('the task has had all points', lambda last=last: last in list_open(), 60)
+        test.assertEqual(name in list_open(), n == limit)
 
 
 @heavy
