@@ -522,9 +522,16 @@ def sideload(make_files):
                   + make_alert(name, '"v" == 1'))
         response = test.request('POST', API + '/tasks', {'id': name, 'script': script, 'status': 'enabled',
                                                          'dbrps': [{'db': 'machine', 'rp': 'autogen'}]})
-        if response[0] < 300:
-            test.server.write(f'{name} other=1')
-            test.await_page(name)
+        if response[0] >= 300:
+            return response
+
+        def find_started():
+            task = test.server.get(f'/tasks/{name}')
+            return 'still starting' not in task['error'] and task
+        if error := wait_for('the start has ended', find_started, 300)['error']:  # A slow start goes on after the response.
+            return 400, error
+        test.server.write(f'{name} other=1')
+        test.await_page(name)
         return response
     return send
 
