@@ -175,9 +175,9 @@ typedef enum kap_access (*kap_access_check_fn)(void *ctx, struct kap_request *rq
 void kap_httpd_set_access_check(struct kap_httpd *h, kap_access_check_fn fn, void *ctx);
 /* Sets the callback that supplies warnings. Call it before kap_httpd_start(). */
 void kap_httpd_set_warning_fn(struct kap_httpd *h, kap_warning_fn fn, void *ctx);
-/* Is called, on any thread, for each write that is refused because the server is overloaded. `is_thread_behind` means
- * that its connection thread could not even read it promptly. */
-typedef void (*kap_overload_fn)(void *ctx, struct kap_str database, bool is_thread_behind);
+/* Is called, on any thread, for each write that is refused because the server is overloaded. If its connection thread
+ * could not even read it promptly, `lag_ns` is for how long it has waited unread, and otherwise 0. */
+typedef void (*kap_overload_fn)(void *ctx, struct kap_str database, int64_t lag_ns);
 /* Sets the callback for refused writes. Call it before kap_httpd_start(). */
 void kap_httpd_on_overload(struct kap_httpd *h, kap_overload_fn fn, void *ctx);
 /* Callbacks around each handler that runs in a thread pool, on the handler's thread. The audit log uses them. after()

@@ -68,12 +68,12 @@ static void acknowledge_write(const struct pending_write *p)
         kap_reply(p->rq, 204);
 }
 
-void kap_write_report_overload(void *api, struct kap_str database, bool is_thread_behind)
+void kap_write_report_overload(void *api, struct kap_str database, int64_t lag_ns)
 {
     struct kap_engine *engine = ((const struct kap_api *)api)->engine;
     /* Refusing this member's writes does not suffice, as the workers also get those that other members accept. */
-    if (is_thread_behind)
-        kap_engine_slow_workers(engine);
+    if (lag_ns)
+        kap_engine_slow_workers(engine, lag_ns);
     kap_engine_report_overload(engine, database, "are refused");
 }
 

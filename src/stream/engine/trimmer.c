@@ -5,6 +5,7 @@
 
 #include "alerts/state/events/event.h"
 #include "base/compat/libc.h"
+#include "base/daemon/problems.h"
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
 #include "base/threads/timer.h"
@@ -89,6 +90,9 @@ static int64_t run_round(void *ctx)
 {
     struct kap_trimmer *t = ctx;
     t->calm_rounds = was_calm(t) ? t->calm_rounds + 1 : 0;
+    /* Under a quota, a trim would keep the HTTP thread from refusing writes for seconds. */
+    if (t->calm_rounds == 0 && kap_problems_has_open(KAP_PROBLEM_WRITES_REFUSED))
+        return TRIM_ROUND_NS;
     const bool is_paused = t->at_ns < t->next_ns;
     if (is_paused && (t->calm_rounds == 0 || t->calm_rounds > ROUNDS_AFTER_BURST || t->allowance_ns <= 0))
         return TRIM_ROUND_NS;
