@@ -397,10 +397,8 @@ static void on_connection_change(void *ctx, struct MHD_Connection *conn, void **
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD);
     kap_admission_count_connection(kap_http_thread_get_admission(kap_http_thread_current()));
     *socket_ctx = info ? kap_connection_open(h->connections, info->connect_fd) : NULL;
-    if (*socket_ctx) {
-        kap_http_thread_note_client(kap_connection_get_pace(*socket_ctx), 0);
-        kap_http_thread_classify_client(kap_connection_get_pace(*socket_ctx), conn, true);
-    }
+    if (*socket_ctx)
+        kap_http_thread_note_open(kap_connection_get_pace(*socket_ctx), conn);
 }
 
 /* Creates the request when its first line has arrived. The library passes the result to the later callbacks. */
@@ -460,7 +458,7 @@ void kap_request_report_overload(const struct kap_request *rq)
         return;
     const struct kap_str database = kap_request_find_database(rq);
     if (database.n && kap_request_may_write(rq, database))
-        h->on_overload(h->overload_ctx, database, rq->ticket.is_thread_behind);
+        h->on_overload(h->overload_ctx, database, rq->ticket.lag_ns);
 }
 
 static void on_request_end(void *ctx, struct MHD_Connection *conn, void **con_cls, enum MHD_RequestTerminationCode why)
@@ -691,7 +689,7 @@ static enum MHD_Result on_body_complete(struct kap_request *rq)
     }
     if (rq->suspended) /* A suspended request belongs to another thread. */
         return MHD_YES;
-    rq->awaited_burst = is_write(rq) ? kap_http_thread_await_burst(rq->thread) : 0;
+    rq->awaited_burst = is_write(rq) && !rq->is_body_refused ? kap_http_thread_await_burst(rq->thread) : 0;
     return rq->awaited_burst ? MHD_YES : send_response(rq);
 }
 
