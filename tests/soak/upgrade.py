@@ -14,6 +14,7 @@ import os
 import pathlib
 import re
 import shutil
+import statistics
 import subprocess
 import sys
 import threading
@@ -132,6 +133,48 @@ class Upgrade(unittest.TestCase):
     def wait_healthy(self, member):
         """A failure shows the last status."""
         wait_for(f'{member.hostname} says Health: ok', lambda: member.client('kapacitor-ctl', 'status'), 30)
+
+    def test_aligned_windows_move_between_the_releases(self):
+        """This release keeps partial results, and the previous one points. Each member gets its state from the other release."""
+        self.begin()
+        old, *upgraded = members = self.cluster.members
+        functions = {'mean': statistics.mean, 'sum': sum, 'count': len, 'min': min, 'max': max}
+        values = []
+
+        def write_and_check():
+            """Ends in the middle of an interval. The checked window has points from before the previous call."""
+            first = len(values)
+            values.extend(second * 37 % 101 * 30 for second in range(first, first + (30 if first else 65)))
+            running = [member for member in members if member.process.poll() is None]
+            running[0].write('\n'.join(f'w v={values[s]},a=1,b=2,n={s} {s}' for s in range(first, len(values))), 'd', 'r', 's')
+            end = len(values) // 10 * 10
+            for member, (name, function) in itertools.product(running, functions.items()):
+                wait_equal(f'{name} on {member.hostname}', lambda: read_result(member, name), function(values[max(end - 100, 0):end]))
+
+        def read_result(member, name):
+            series, = member.get(f'/tasks/{name}/out')['series']
+            return series['values'][0][series['columns'].index(name)]
+
+        def restart(member, build):
+            self.assertEqual(member.stop(), 0)
+            for folder in ('checkpoints', 'input'):
+                shutil.rmtree(member.folder / 'data' / folder)
+            write_and_check()
+            member.build = build
+            member.start()
+            for name in functions:
+                self.wait_defined(member, name)
+            write_and_check()
+
+        for name in functions:
+            old.define(name, f"stream|from().measurement('w')|window().period(100s).every(10s).align()|{name}('v')|httpOut('out')", db='d', rp='r')
+        for member, name in itertools.product(members, functions):
+            self.wait_defined(member, name)
+        write_and_check()
+        for member in upgraded:
+            restart(member, BUILD)
+        restart(old, old.build)
+        restart(old, BUILD)
 
     def replace_members(self, before_stop=lambda member: None):
         """Data and posted alerts flow all the time, from senders that have no credentials."""

@@ -9,6 +9,7 @@
 #include "base/memory/mem.h"
 #include "base/daemon/timeouts.h"
 #include "cluster/membership/cluster_clock.h"
+#include "cluster/membership/rolling_upgrade.h"
 #include "protocol/members/keyring.h"
 #include "storage/stall.h"
 #include <stdio.h>
@@ -266,8 +267,10 @@ static void on_rpc_link(void *ctx, struct kap_str member, bool up, bool hard, co
         kap_log(KAP_LOG_INFO, "rpc", "link up", kap_kv_n("member", member));
     if (!up && link->is_up)
         kap_log(KAP_LOG_INFO, "rpc", "link down", kap_kv_n("member", member), kap_kv_s("why", why ? why : ""));
-    if (up)
+    if (up) {
         kap_cluster_learn_own_address(c, member);
+        kap_cluster_update_snapshot_format(c);
+    }
     count_short_lives(link, up, hard, kap_clock_mono(c->opts.clock));
     if (!up && link->is_up && !hard)
         link->was_fault_here = has_lost_all_members(c, link, kap_clock_mono(c->opts.clock));
@@ -541,6 +544,7 @@ static void run_update(void *arg)
         c->has_synced_definitions = c->liveness_dirty = true;
     if (c->liveness_dirty) {
         c->liveness_dirty = false;
+        kap_cluster_update_snapshot_format(c);
         report_liveness(c);
     }
     if (c->removed_dirty) {

@@ -7,6 +7,7 @@
 #include "base/threads/thread.h"
 #include "base/time/duration.h"
 #include "cluster/membership/cluster_impl.h"
+#include "stream/runtime/supplements.h"
 
 #define POLL_NS (20 * KAP_MS)
 
@@ -85,6 +86,13 @@ static void survey_members(void *arg)
         else
             s->awaits_member = kap_clock_mono(c->opts.clock) < c->grace_until_ns;
     }
+}
+
+void kap_cluster_update_snapshot_format(const struct kap_cluster *cluster)
+{
+    struct survey s = { cluster, KAP_RPC_PROTOCOL_MAX, false, false };
+    survey_members(&s);
+    kap_saving_set_has_older_reader(s.has_older_member);
 }
 
 /* An upgraded member reads its load directory before it has connected to the others, so this waits for them. */

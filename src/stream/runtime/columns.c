@@ -101,6 +101,22 @@ void kap_columns_save(const struct kap_columns *kept, struct kap_buf *out)
     kap_snap_u64(&w, kept->n);
     for (size_t i = 0; i < kept->n; i++)
         kap_snap_sym(&w, kept->names[i]);
+    if (kept->fold != KAP_FOLD_NONE) {
+        kap_snap_byte(&w, (uint8_t)kept->fold);
+        kap_snap_sym(&w, kept->folded);
+    }
+}
+
+/* Returns whether the saved window has points, or else the partial results that are needed. `r` is at the names. */
+static bool has_needed_fold(const struct kap_columns *needed, struct kap_snap r)
+{
+    for (size_t left = kap_snap_get_count(&r); left > 0; left--)
+        (void)kap_snap_get_sym(&r);
+    if (r.in.n == 0)
+        return true;
+    const enum kap_fold fold = (enum kap_fold)kap_snap_get_byte(&r);
+    return kap_snap_get_sym(&r) == needed->folded &&
+           (needed->fold == fold || (needed->fold == KAP_FOLD_COUNT && fold == KAP_FOLD_SUM));
 }
 
 bool kap_columns_were_kept(const struct kap_columns *needed, struct kap_str saved)
@@ -110,6 +126,8 @@ bool kap_columns_were_kept(const struct kap_columns *needed, struct kap_str save
         return true;
     const enum kap_rank rank = (enum kap_rank)kap_snap_get_byte(&r);
     const struct kap_sym *selected = kap_snap_get_sym(&r);
+    if (!has_needed_fold(needed, r))
+        return false;
     /* A window before a selector such as max('usage') has stored all values of `usage`, but the other fields only of
      * the points that max() could pick. That suits the same selector, or a node that reads only `usage`. */
     if (selected && needed->all)

@@ -16,6 +16,10 @@
  * no such rule. */
 enum kap_rank { KAP_RANK_NONE, KAP_RANK_LARGEST, KAP_RANK_SMALLEST, KAP_RANK_LATEST };
 
+/* The partial result into which a window may fold points (window_fold.h). A sum includes the count. Snapshots store
+ * these numbers. */
+enum kap_fold { KAP_FOLD_NONE, KAP_FOLD_COUNT, KAP_FOLD_SUM, KAP_FOLD_MIN, KAP_FOLD_MAX };
+
 /* A set of columns. It starts zeroed, and is released with kap_columns_done(). */
 struct kap_columns {
     /* All fields and tags are read. */
@@ -29,6 +33,9 @@ struct kap_columns {
     const struct kap_sym *selected;
     /* How that selector picks its point. */
     enum kap_rank rank;
+    /* The partial result that is enough for all readers, and the field of which they compute it. */
+    enum kap_fold fold;
+    const struct kap_sym *folded;
 };
 
 void kap_columns_done(struct kap_columns *c);

@@ -13,7 +13,7 @@
 
 #include "base/threads/activity.h"
 #include "base/memory/mem.h"
-#include "stream/runtime/window_ring.h"
+#include "stream/runtime/window_fold.h"
 #include "stream/runtime/failing_hosts.h"
 #include "stream/runtime/successes.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
@@ -319,7 +319,7 @@ static void deliver_ring(struct kap_out_edge *out, const struct kap_batch_begin 
         return;
     struct kap_point p = make_ring_point(b);
     deliver_begin(n, b, out->in);
-    for (struct kap_ring_iter it = kap_ring_begin(ring); kap_ring_next(ring, &it, scratch, &p);) {
+    for (struct kap_unfolding u = kap_unfold_begin(ring); kap_unfold_next(&u, scratch, &p);) {
         deliver_batch_point(n, &p, out->in);
         kap_progress_made();
     }
@@ -331,14 +331,14 @@ void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const st
 {
     if (can_emit_whole_ring(n)) {
         if (n->watch)
-            kap_watch_emitted(n, b->group, (int64_t)ring->n, b->time_ns);
+            kap_watch_emitted(n, b->group, (int64_t)kap_fold_count_points(ring, 0), b->time_ns);
         for (size_t i = 0; i < n->nout; i++)
             deliver_ring(&n->out[i], b, ring, scratch);
         return;
     }
     struct kap_point p = make_ring_point(b);
     kap_emit_begin(n, b);
-    for (struct kap_ring_iter it = kap_ring_begin(ring); kap_ring_next(ring, &it, scratch, &p);)
+    for (struct kap_unfolding u = kap_unfold_begin(ring); kap_unfold_next(&u, scratch, &p);)
         kap_emit_batch_point(n, &p);
     kap_emit_end(n, b);
 }

@@ -18,6 +18,7 @@
 #include "base/memory/mem.h"
 #include "base/data/binary.h"
 
+#include <assert.h>
 #include <math.h>
 
 enum { TYPE_MASK = 7, IS_ZERO = 8, NAME_SHIFT = 4, SIZE_BYTES = 4, TAIL_BYTES = 8 + SIZE_BYTES };
@@ -49,13 +50,6 @@ static double rank_point(const struct kap_other_fields *o, const struct kap_poin
         return NAN;
     const double value = v->type == KAP_INT ? (double)v->i : v->f;
     return keep->rank == KAP_RANK_LATEST ? (double)p->time_ns : keep->rank == KAP_RANK_LARGEST ? value : -value;
-}
-
-/* Returns whether the selector prefers an earlier point of the run to a point of this rank. */
-static bool is_outranked_in_run(const struct kap_other_fields *o, double rank, const struct kap_columns *keep)
-{
-    /* Larger integers may differ although their ranks are equal. */
-    return keep->rank != KAP_RANK_LATEST && islessequal(rank, o->run_rank) && fabs(rank) < 0x1p53;
 }
 
 /* Removes rows from the end of the queue as long as their rank is lower than `rank`. */
@@ -238,13 +232,9 @@ static struct kap_other_fields *append_row(struct kap_other_fields *o, struct ka
 }
 
 struct kap_other_fields *kap_other_fields_push(struct kap_other_fields *o, size_t index, const struct kap_point *p,
-                                               const struct kap_columns *keep, bool continues_run)
+                                               const struct kap_columns *keep)
 {
     const double rank = rank_point(o, p, keep);
-    if (o && continues_run && is_outranked_in_run(o, rank, keep)) {
-        o->latest_ns = p->time_ns;
-        return o;
-    }
     size_t max_body_bytes = KAP_U64_BYTES;
     for (uint32_t i = 0; i < p->nfields; i++)
         max_body_bytes += KAP_U64_BYTES + kap_value_max_bytes(&p->fields[i].v);
@@ -256,9 +246,18 @@ struct kap_other_fields *kap_other_fields_push(struct kap_other_fields *o, size_
     o = append_row(o, kap_strn(body, put_body(body, o, o->popped + index, p, keep->selected)), rank);
     if (body != small)
         kap_free(body);
-    o->run_rank = rank;
     o->latest_ns = p->time_ns;
     return o;
+}
+
+void kap_other_fields_drop_last(struct kap_other_fields *o)
+{
+    assert(o->tail_bytes && o->to > o->from);
+    double rank;
+    memcpy(&rank, o->rows + o->to - TAIL_BYTES, sizeof rank);
+    o->to -= kap_le32_at(o->rows + o->to - SIZE_BYTES);
+    if (isnan(rank)) /* The point was far in the future, so its successor must displace nothing either. */
+        o->latest_ns = INT64_MIN;
 }
 
 /* Advances the offset `*at` to the first row whose number is not below `number`. Returns the body of the row with

@@ -8,9 +8,6 @@
  * A point's *rank* says how much the selector prefers it; for max() it is the value. A window loses its oldest points
  * first. So a point can never be picked once a later one has a higher rank, and its row is dropped.
  *
- * An aligned window loses its points in *runs*, one for each `every`. Of equal values, max() and min() pick the
- * earliest. So a point gets no row unless it outranks the earlier points of its run, and a run has at most one row.
- *
  * Ownership: the ring owns the struct, and frees it with kap_free(). Threads: one at a time. */
 #ifndef KAP_STREAM_RUNTIME_OTHER_FIELDS_H
 #define KAP_STREAM_RUNTIME_OTHER_FIELDS_H
@@ -21,7 +18,6 @@
 struct kap_other_fields {
     uint64_t popped;     /* Number of points that have left the window. */
     int64_t latest_ns;   /* The time of the point that was added last. */
-    double run_rank;     /* The rank of the last row, which is in the run of that point. */
     size_t from, to;     /* The range of `rows` that is in use, as byte offsets. */
     size_t bytes;        /* The size of this whole allocation. */
     uint32_t nbase;      /* Number of fields in the base, to which the rows refer. */
@@ -30,10 +26,11 @@ struct kap_other_fields {
 };
 
 /* Adds the other fields of `p`, the window's new last point, whose index in the window is `index`. `keep` describes the
- * selector. `continues_run` promises that `p` is not older than the previous point, and leaves the window together with
- * it. `o` is NULL at the first call. Returns the struct, which may have moved. */
+ * selector. `o` is NULL at the first call. Returns the struct, which may have moved. */
 struct kap_other_fields *kap_other_fields_push(struct kap_other_fields *o, size_t index, const struct kap_point *p,
-                                               const struct kap_columns *keep, bool continues_run);
+                                               const struct kap_columns *keep);
+/* Drops the row of the window's last point, before a point with a rank that is no lower takes its place. */
+void kap_other_fields_drop_last(struct kap_other_fields *o);
 /* Drops the rows of the window's oldest `points` points. */
 void kap_other_fields_pop(struct kap_other_fields *o, size_t points);
 /* Appends to `ret` the other fields of the window's point at `index`, if they are stored. Strings are valid until `o`

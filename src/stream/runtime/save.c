@@ -169,6 +169,18 @@ struct kap_buf *kap_saving_get_supplement(struct kap_node *n, enum kap_supplemen
     return &n->instance->saving->supplements[kind];
 }
 
+static atomic_bool is_read_by_older_release;
+
+void kap_saving_set_has_older_reader(bool has_older_reader)
+{
+    atomic_store(&is_read_by_older_release, has_older_reader);
+}
+
+bool kap_saving_has_older_reader(void)
+{
+    return atomic_load(&is_read_by_older_release);
+}
+
 static void put_group_record(struct kap_buf *out, uint32_t number, uint32_t order, const struct kap_group *g,
                              struct kap_str blob)
 {

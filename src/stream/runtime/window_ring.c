@@ -10,6 +10,7 @@
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
 #include "stream/runtime/other_fields.h"
+#include "stream/runtime/point_counts.h"
 
 #include <math.h>
 
@@ -18,6 +19,8 @@ enum {
     CHUNK = KAP_RING_CHUNK,
     /* compact_only_chunk() moves the points only if that frees at least this many slots. */
     COMPACT_MIN_SLOTS = CHUNK / 4,
+    /* The same for a folded ring, which takes a new slot only once in each interval. */
+    COMPACT_MIN_FOLDED_SLOTS = 2,
     /* In a ring with fewer than SHORT_POINTS points that are SLOW_STEP_S or more apart, much of the last chunk would be
      * empty for minutes. So its first column grows by GROWTH_SLOTS at a time. */
     SLOW_STEP_S = 5,
@@ -85,9 +88,9 @@ static int64_t chunk_time(const struct kap_ring_chunk *c, uint32_t i)
 }
 
 /* Appends an empty chunk to the ring, and returns it. */
-static struct kap_ring_chunk *chunk_new(struct kap_ring *r)
+static struct kap_ring_chunk *chunk_new(struct kap_ring *r, bool is_folded)
 {
-    const bool fills_slowly = r->last && r->last->step_ns >= SLOW_STEP_S * KAP_S;
+    const bool fills_slowly = is_folded || (r->last && r->last->step_ns >= SLOW_STEP_S * KAP_S);
     const uint8_t slots = fills_slowly && r->n < SHORT_POINTS ? GROWTH_SLOTS : CHUNK;
     struct kap_ring_chunk *c = kap_calloc(1, count_chunk_bytes(slots));
     c->column.slots = slots;
@@ -100,41 +103,6 @@ static struct kap_ring_chunk *chunk_new(struct kap_ring *r)
     r->last_n = 0;
     r->chunks++;
     return c;
-}
-
-/* Makes space in a full chunk that is the ring's only one, by moving the remaining points to its front, so that a short
- * window never allocates another chunk. `nan_end` moves with them. Returns false if the chunk has more than one plain
- * column, or if too few points have been removed. */
-static bool compact_only_chunk(struct kap_ring *r)
-{
-    struct kap_ring_chunk *c = r->last;
-    if (c != r->first || r->skip < COMPACT_MIN_SLOTS || r->mixed_chunks || c->extra)
-        return false;
-    const uint32_t n = r->last_n - r->skip;
-    memmove(c->column.v, c->column.v + r->skip, n * sizeof *c->column.v);
-    c->column.present = UINT32_MAX >> (CHUNK - n);
-    c->first_ns = chunk_time(c, r->skip);
-    r->nan_end -= KAP_MIN(r->nan_end, (uint64_t)r->skip);
-    r->last_n = n;
-    r->skip = 0;
-    return true;
-}
-
-static void grow_last_chunk(struct kap_ring *r)
-{
-    struct kap_ring_chunk **link = &r->first;
-    while (*link != r->last)
-        link = &(*link)->next;
-    r->last = *link = kap_realloc(r->last, count_chunk_bytes(r->last_n + GROWTH_SLOTS));
-    r->last->column.slots += GROWTH_SLOTS;
-}
-
-/* Returns the chunk for the next point. If the last chunk is full, it is compacted, or a new one is appended. */
-static struct kap_ring_chunk *get_chunk_for_push(struct kap_ring *r)
-{
-    if (r->last && r->last_n < CHUNK && r->last_n == r->last->column.slots)
-        grow_last_chunk(r);
-    return r->last && (r->last_n < CHUNK || compact_only_chunk(r)) ? r->last : chunk_new(r);
 }
 
 /* Frees the optional parts of a chunk with `n` used slots. `x` may be NULL. */
@@ -290,6 +258,61 @@ static void put_time(struct kap_ring *r, struct kap_ring_chunk *c, int64_t t_ns)
     x->time_ns[n] = t_ns;
 }
 
+/* Moves the times of the `n` remaining points of the ring's only chunk to its front. An array of times is freed if they
+ * are evenly spaced now, as after the first interval of a folded ring, which usually begins late. */
+static void compact_times(struct kap_ring *r, struct kap_ring_chunk *c, uint32_t n)
+{
+    KAP_AUTO_FREE int64_t *time_ns = c->extra ? KAP_STEAL(c->extra->time_ns) : NULL;
+    if (!time_ns) {
+        c->first_ns = chunk_time(c, r->skip);
+        return;
+    }
+    r->bytes -= CHUNK * sizeof *time_ns;
+    for (r->last_n = 0; r->last_n < n; r->last_n++)
+        put_time(r, c, time_ns[r->skip + r->last_n]);
+    if (!c->extra->time_ns && !c->extra->tags)
+        extra_free(r, KAP_STEAL(c->extra), 0);
+}
+
+/* Makes space in a full chunk that is the ring's only one, by moving the remaining points to its front, so that a short
+ * window never allocates another chunk. `nan_end` moves with them. Returns false if the chunk has more than one plain
+ * column, or if too few points have been removed. */
+static bool compact_only_chunk(struct kap_ring *r)
+{
+    struct kap_ring_chunk *c = r->last;
+    if (c != r->first || r->skip < (r->counts ? COMPACT_MIN_FOLDED_SLOTS : COMPACT_MIN_SLOTS) || r->mixed_chunks ||
+        (c->extra && (!r->counts || c->extra->point_tags || c->extra->text)))
+        return false;
+    const uint32_t n = r->last_n - r->skip;
+    memmove(c->column.v, c->column.v + r->skip, n * sizeof *c->column.v);
+    c->column.present = UINT32_MAX >> (CHUNK - n);
+    compact_times(r, c, n);
+    r->nan_end -= KAP_MIN(r->nan_end, (uint64_t)r->skip);
+    r->last_n = n;
+    r->skip = 0;
+    return true;
+}
+
+static void grow_last_chunk(struct kap_ring *r)
+{
+    struct kap_ring_chunk **link = &r->first;
+    while (*link != r->last)
+        link = &(*link)->next;
+    r->last = *link = kap_realloc(r->last, count_chunk_bytes(r->last_n + GROWTH_SLOTS));
+    r->last->column.slots += GROWTH_SLOTS;
+}
+
+/* Returns the chunk for the next point. If the last chunk is full, it is compacted, grows, or gets a successor. */
+static struct kap_ring_chunk *get_chunk_for_push(struct kap_ring *r, bool is_folded)
+{
+    if (r->last && (r->last_n < r->last->column.slots || compact_only_chunk(r)))
+        return r->last;
+    if (!r->last || r->last_n == CHUNK)
+        return chunk_new(r, is_folded);
+    grow_last_chunk(r);
+    return r->last;
+}
+
 /* Returns whether each of the chunk's `n` points has exactly one field, which is the ring's `only_key` with
  * `only_type`. */
 static bool is_plain(const struct kap_ring *r, const struct kap_ring_chunk *c, uint32_t n)
@@ -302,14 +325,14 @@ static bool is_plain(const struct kap_ring *r, const struct kap_ring_chunk *c, u
 /* Stores the fields of `p` that `keep` names. If only a selector reads the ring and the point has many fields, just the
  * selected one goes into a column, and the rest into `others`. */
 static inline void put_fields(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_point *p,
-                              const struct kap_columns *keep, bool continues_run)
+                              const struct kap_columns *keep)
 {
     const struct kap_sym *only = !keep->all && keep->n == 1 ? keep->names[0] : NULL;
     struct column *next = &c->column;
     if (keep->selected && (p->nfields >= WIDE_FIELDS || r->others)) {
         only = keep->selected;
         r->bytes -= r->others ? r->others->bytes : 0;
-        r->others = kap_other_fields_push(r->others, r->n, p, keep, continues_run);
+        r->others = kap_other_fields_push(r->others, r->n, p, keep);
         r->bytes += r->others->bytes;
     }
     for (uint32_t i = 0; i < p->nfields; i++)
@@ -317,13 +340,12 @@ static inline void put_fields(struct kap_ring *r, struct kap_ring_chunk *c, cons
             next = put_field(r, c, next, &p->fields[i]);
 }
 
-static void push_point(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep,
-                       bool continues_run)
+static void push_entry(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep)
 {
-    struct kap_ring_chunk *c = get_chunk_for_push(r);
+    struct kap_ring_chunk *c = get_chunk_for_push(r, keep->fold != KAP_FOLD_NONE);
     const bool was_mixed = r->last_n && !is_plain(r, c, r->last_n), first = r->n == 0 && r->last_n == 0;
     put_time(r, c, p->time_ns);
-    put_fields(r, c, p, keep, continues_run);
+    put_fields(r, c, p, keep);
     if (keep->tags)
         put_tags(r, get_or_add_extra(r, c), p->tags);
     r->last_n++;
@@ -337,12 +359,39 @@ static void push_point(struct kap_ring *r, const struct kap_point *p, const stru
 
 void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep)
 {
-    push_point(r, p, keep, false);
+    push_entry(r, p, keep);
+    if (!r->counts)
+        return;
+    r->bytes -= kap_point_counts_get_bytes(r->counts);
+    r->counts = kap_point_counts_push(r->counts, p->time_ns);
+    r->bytes += kap_point_counts_get_bytes(r->counts);
 }
 
-void kap_ring_push_to_run(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep)
+void kap_ring_replace_last(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep)
 {
-    push_point(r, p, keep, true);
+    struct kap_ring_chunk *c = r->last;
+    r->mixed_chunks -= !is_plain(r, c, r->last_n);
+    r->n--;
+    r->last_n--;
+    for (struct column *col = &c->column; col; col = col->next)
+        col->present &= ~(UINT32_C(1) << r->last_n);
+    r->mixed_chunks += r->last_n && !is_plain(r, c, r->last_n);
+    if (c->extra && c->extra->point_tags)
+        kap_tags_unref(KAP_STEAL(c->extra->point_tags[r->last_n]));
+    else if (c->extra && r->last_n == 0)
+        kap_tags_unref(KAP_STEAL(c->extra->tags));
+    if (r->others)
+        kap_other_fields_drop_last(r->others);
+    push_entry(r, p, keep);
+}
+
+union kap_ring_cell *kap_ring_find_last_cell(struct kap_ring *r, const struct kap_sym *key, enum kap_type type)
+{
+    const uint32_t i = r->last_n - 1;
+    for (struct column *col = &r->last->column; col; col = col->next)
+        if (col->key == key && col->type == type && (col->present >> i & 1))
+            return &col->v[i];
+    return NULL;
 }
 
 void kap_ring_prefetch(const struct kap_ring *r)
@@ -353,6 +402,11 @@ void kap_ring_prefetch(const struct kap_ring *r)
     __builtin_prefetch(&c->extra);
     __builtin_prefetch(&c->column.present, 1);
     __builtin_prefetch(c->column.v + r->last_n, 1);
+    if (r->counts) { /* Most points of a folded ring touch nothing else. */
+        __builtin_prefetch(r->counts, 1);
+        __builtin_prefetch(r->counts->v + r->n, 1);
+        return;
+    }
     if (!r->others)
         return;
     __builtin_prefetch(c->extra);
@@ -370,7 +424,7 @@ void kap_ring_push_number(struct kap_ring *r, int64_t time_ns, const struct kap_
         (void)compact_only_chunk(r);
     const uint32_t n = r->last_n;
     if (c && n > 1 && n < c->column.slots && r->mixed_chunks == 0 && key == r->only_key && type == r->only_type &&
-        !c->extra && (uint64_t)c->first_ns + n * (uint64_t)c->step_ns == (uint64_t)time_ns &&
+        !c->extra && !r->counts && (uint64_t)c->first_ns + n * (uint64_t)c->step_ns == (uint64_t)time_ns &&
         (type == KAP_INT || !isnan(v.f))) {
         c->column.v[n].i = v.i;
         c->column.present |= UINT32_C(1) << n;
@@ -388,13 +442,20 @@ int64_t kap_ring_first_time(const struct kap_ring *r)
     return chunk_time(r->first, r->skip);
 }
 
-int64_t kap_ring_last_time(const struct kap_ring *r)
+int64_t kap_ring_get_last_entry_time(const struct kap_ring *r)
 {
     return chunk_time(r->last, r->last_n - 1);
 }
 
+int64_t kap_ring_last_time(const struct kap_ring *r)
+{
+    return r->counts ? r->counts->last_ns : kap_ring_get_last_entry_time(r);
+}
+
 int64_t kap_ring_newest_time(const struct kap_ring *r)
 {
+    if (r->counts)
+        return r->counts->newest_ns;
     int64_t newest_ns = INT64_MIN;
     for (const struct kap_ring_chunk *c = r->n ? r->first : NULL; c; c = c->next)
         for (uint32_t i = c == r->first ? r->skip : 0; i < count_used_slots(r, c); i++)
@@ -409,6 +470,12 @@ void kap_ring_pop(struct kap_ring *r, size_t n)
     } else if (r->others) {
         r->bytes -= r->others->bytes;
         kap_free(KAP_STEAL(r->others));
+    }
+    if (r->counts && n < r->n) {
+        kap_point_counts_pop(r->counts, n);
+    } else if (r->counts) {
+        r->bytes -= kap_point_counts_get_bytes(r->counts);
+        kap_free(KAP_STEAL(r->counts));
     }
     while (n && r->first) {
         struct kap_ring_chunk *c = r->first;

@@ -9,6 +9,8 @@
  * nothing per point while the whole chunk has one tag set. Strings are stored in a buffer of the chunk. A chunk's
  * header and first column are one allocation of up to 312 bytes.
  *
+ * In a folded ring (window_fold.h), each of these points is an *entry* that may stand for several.
+ *
  * Ownership: a ring has its own copies of the values, and references to the tag sets. Threads: one at a time. */
 #ifndef KAP_STREAM_RUNTIME_WINDOW_RING_H
 #define KAP_STREAM_RUNTIME_WINDOW_RING_H
@@ -48,12 +50,14 @@ struct kap_ring {
     /* The remaining fields of points with many fields, if only a selector such as max() reads the ring
      * (other_fields.h). Otherwise NULL. */
     struct kap_other_fields *others;
+    /* The number of points of each entry (point_counts.h), or NULL while all have one. */
+    struct kap_point_counts *counts;
 };
 
 /* Appends a point, of which it stores the time and the columns in `keep`. */
 void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep);
-/* Like kap_ring_push(), for a point that is not older than the last one, and will be removed together with it. */
-void kap_ring_push_to_run(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep);
+/* Stores `p` in place of the last entry, and leaves the counts unchanged. */
+void kap_ring_replace_last(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep);
 /* Appends a point of which only one field is stored, whose `type` is KAP_FLOAT or KAP_INT. This is faster than
  * kap_ring_push(). */
 void kap_ring_push_number(struct kap_ring *r, int64_t time_ns, const struct kap_sym *key, enum kap_type type,
@@ -62,8 +66,10 @@ void kap_ring_push_number(struct kap_ring *r, int64_t time_ns, const struct kap_
 void kap_ring_prefetch(const struct kap_ring *r);
 /* Returns the time of the first point. The ring must not be empty. */
 int64_t kap_ring_first_time(const struct kap_ring *r);
-/* Returns the time of the last point. The ring must not be empty. */
+/* Returns the time of the last point, even if that was folded into an entry. The ring must not be empty. */
 int64_t kap_ring_last_time(const struct kap_ring *r);
+/* Returns the time with which the last entry is stored. The ring must not be empty. */
+int64_t kap_ring_get_last_entry_time(const struct kap_ring *r);
 /* Returns the largest time of any point, or INT64_MIN if the ring is empty. It differs from the last point's time if
  * points arrived late. */
 int64_t kap_ring_newest_time(const struct kap_ring *r);
@@ -103,6 +109,9 @@ union kap_ring_cell {
         uint32_t at, n; /* The offset and length of a string in the chunk's buffer. */
     } s;
 };
+
+/* Returns the value of a field in the last entry, or NULL unless it has this type. The ring must not be empty. */
+union kap_ring_cell *kap_ring_find_last_cell(struct kap_ring *r, const struct kap_sym *key, enum kap_type type);
 
 /* The values of one field in one chunk. Functions that read nothing but one field iterate over spans instead of
  * points. */

@@ -2,6 +2,7 @@
  * describes. */
 #include "stream/nodes/aggregates/reduce.h"
 #include "stream/nodes/nodes.h"
+#include "stream/runtime/window_fold.h"
 
 /* The accumulator of a group. */
 struct acc {
@@ -30,7 +31,7 @@ static void compute_result(void *acc, const struct kap_reduce_config *c, struct 
 static void count_column(void *acc, const struct kap_reduce_config *c, const struct kap_reduce_column *col,
                          struct kap_results *out)
 {
-    kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_i((int64_t)col->ring->n) });
+    kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_i((int64_t)kap_fold_count_points(col->ring, 0)) });
 }
 
 static void save_acc(const void *acc, struct kap_snap *w)
@@ -48,6 +49,7 @@ static const struct kap_reducer reducer = {
     .ignores_values = true,
     .accepts = KAP_ACCEPT_ALL,
     .has_empty_result = true,
+    .fold = KAP_FOLD_COUNT,
     .reset = reset_acc,
     .add = add_value,
     .emit = compute_result,

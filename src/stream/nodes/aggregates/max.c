@@ -13,6 +13,7 @@ static const struct kap_reducer reducer = {
     .accepts = KAP_ACCEPT_NUMBERS,
     .is_selector = true,
     .rank = KAP_RANK_LARGEST,
+    .fold = KAP_FOLD_MAX,
     .reset = kap_extreme_reset,
     .add = kap_max_add,
     .to_floats = kap_extreme_to_floats,

@@ -2,6 +2,7 @@
  * struct kap_reducer, and KAP_REDUCE_NODE (reduce.h) builds the node around them. */
 #include "stream/nodes/aggregates/sliding.h"
 #include "stream/nodes/nodes.h"
+#include "stream/runtime/window_fold.h"
 
 /* The accumulator: what one group has computed so far. */
 struct acc {
@@ -54,7 +55,8 @@ static void reduce_column(void *acc, const struct kap_reduce_config *c, const st
                           struct kap_results *out)
 {
     const double sum = kap_as_double(kap_sliding_sum(&((struct acc *)acc)->sliding, col));
-    kap_results_add(out, (struct kap_reduce_result){ .v = kap_value_f(sum / (double)col->ring->n) });
+    kap_results_add(out,
+                    (struct kap_reduce_result){ .v = kap_value_f(sum / (double)kap_fold_count_points(col->ring, 0)) });
 }
 
 static void free_acc_memory(void *acc)
@@ -81,6 +83,7 @@ static void load_acc(void *acc, struct kap_snap *r)
 static const struct kap_reducer reducer = {
     .name = "mean",
     .accepts = KAP_ACCEPT_NUMBERS,
+    .fold = KAP_FOLD_SUM,
     .reset = reset_acc,
     .add = add_value,
     .to_floats = convert_to_floats,

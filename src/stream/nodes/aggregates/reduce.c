@@ -633,6 +633,25 @@ void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_co
     }
 }
 
+void kap_reduce_note_fold(const struct kap_graph_node *window, struct kap_columns *c)
+{
+    enum kap_fold fold = KAP_FOLD_NONE;
+    const struct kap_sym *field = NULL;
+    for (size_t i = 0; i < window->nchildren; i++) {
+        const struct kap_graph_node *child = window->children[i];
+        if (!child->type->run || child->type->run->open != kap_reduce_open)
+            return;
+        const struct kap_reduce_config *cfg = child->config;
+        if (cfg->reducer->fold == KAP_FOLD_NONE || (cfg->reducer->is_selector && window->nchildren > 1) ||
+            (field && field != kap_sym(cfg->field)))
+            return;
+        field = kap_sym(cfg->field);
+        fold = fold == KAP_FOLD_SUM ? fold : cfg->reducer->fold;
+    }
+    c->fold = fold;
+    c->folded = field;
+}
+
 /* Only a stream needs past data, because each batch begins with a new accumulator. */
 void kap_reduce_lookback(const struct kap_graph_node *node, struct kap_node_lookback *ret)
 {

@@ -97,6 +97,8 @@ struct kap_reducer {
     /* Which points a selector prefers. A window uses this to discard the other fields of points that cannot be
      * selected. */
     enum kap_rank rank;
+    /* The partial result from which the function can be computed, if an aligned window may keep only that. */
+    enum kap_fold fold;
     /* Results carry the tags of their points, so a window above must keep tags. */
     bool reads_tags;
     /* The selector can choose only at the end. The node keeps all points, and then calls store_chosen_point(). */
@@ -189,6 +191,8 @@ enum kap_status kap_reduce_load(struct kap_node *n, void *state, void *gs, struc
 /* If the only child of `window` is a selector that passes all fields on, records in `c` which field it selects by and
  * which points it prefers. The window can then discard the other fields of points that cannot be selected. */
 void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_columns *c);
+/* Records in `c` the partial result that is enough for all children of `window`, if there is one. */
+void kap_reduce_note_fold(const struct kap_graph_node *window, struct kap_columns *c);
 /* Returns whether the node, which may be of any type, reduces batches with usePointTimes(). The state of its groups is
  * then a struct kap_reduce_group. */
 bool kap_reduce_replaces_batch_time(const struct kap_graph_node *node);

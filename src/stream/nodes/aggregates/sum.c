@@ -66,6 +66,7 @@ static const struct kap_reducer reducer = {
     .accepts = KAP_ACCEPT_NUMBERS,
     .has_empty_result = true,
     .has_typed_zero = true,
+    .fold = KAP_FOLD_SUM,
     .reset = reset_acc,
     .add = add_value,
     .to_floats = convert_to_floats,

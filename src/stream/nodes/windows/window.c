@@ -27,18 +27,21 @@
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/aggregates/reduce.h"
 #include "stream/engine/control_entries.h"
+#include "stream/runtime/capture.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
 #include "stream/runtime/group_lifecycle/time_limits.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/plan.h"
-#include "stream/runtime/window_ring.h"
 #include "stream/runtime/rows.h"
+#include "stream/runtime/supplements.h"
+#include "stream/runtime/window_fold.h"
 
 #include <assert.h>
 
 /* Older versions are still read. Version 1 stored points one by one, 2 lacked `was_emitted_early`, and 3 lacked
- * `keeps_late_points`. */
-enum { SNAPSHOT_VERSION = 4 };
+ * `keeps_late_points`. Version 5 adds the counts of a folded ring. Other windows write version 4, which release 0.7.0
+ * reads too. */
+enum { UNFOLDED_VERSION = 4, SNAPSHOT_VERSION = 5 };
 
 /* Snapshots have these flags in the upper half of `emitted_points`, which release 0.7.0 ignores. */
 #define SAVED_SILENT (UINT64_C(1) << 32)
@@ -109,7 +112,7 @@ struct group {
     /* Silence has closed the previous window. So the series comes in bursts, and a further silence cuts nothing short.
      */
     bool follows_silence;
-    /* The previous window was emitted early or by a barrier, and had `emitted_points` points. Those after them in
+    /* The previous window was emitted early or by a barrier, and had `emitted_points` entries. Those after them in
      * the ring have arrived since, and stay for the next window even if they are too old for it. */
     bool keeps_late_points;
     uint32_t emitted_points;
@@ -188,13 +191,22 @@ static bool closes_when_silent(const struct kap_graph_node *node)
     return has_alert;
 }
 
+/* Finds out what the window has to keep of its points. */
+static void find_kept_columns(const struct kap_graph_node *node, struct kap_columns *ret)
+{
+    const struct config *c = node->config;
+    kap_columns_below(node, ret);
+    kap_reduce_note_selector(node, ret);
+    if (c->align && c->every_ns > 0 && c->every_ns <= c->period_ns)
+        kap_reduce_note_fold(node, ret);
+}
+
 static enum kap_status open_window(struct kap_node *n, void *state, struct kap_error *err)
 {
     struct state *s = state;
     s->cfg = kap_node_config(n);
     KAP_TRY(check_period(s->cfg, err));
-    kap_columns_below(kap_node_graph(n), &s->keep);
-    kap_reduce_note_selector(kap_node_graph(n), &s->keep);
+    find_kept_columns(kap_node_graph(n), &s->keep);
     s->placeholder_name = kap_sym_c("barrier");
     const int64_t fill_ns = s->cfg->fill_period ? s->cfg->period_ns : 0;
     if (__builtin_add_overflow(s->cfg->every_ns, fill_ns, &s->max_wait_ns))
@@ -226,7 +238,7 @@ static void update_charge(struct kap_node *n, struct state *s, struct group *g)
         return;
     kap_node_charge(n, (int64_t)g->ring.bytes - (int64_t)g->charged);
     g->charged = g->ring.bytes;
-    if (!s->keep.all || (g->ring.others && s->keep.rank != KAP_RANK_NONE))
+    if (!s->keep.all || s->keep.fold != KAP_FOLD_NONE || (g->ring.others && s->keep.rank != KAP_RANK_NONE))
         s->lacks_fields = true;
 }
 
@@ -307,7 +319,7 @@ static void emit_window(struct kap_node *n, struct state *s, struct group *g, st
         .time_ns = tmax_ns,
         .name = g->name,
         .group = kg,
-        .size_hint = (uint32_t)KAP_MIN(g->ring.n, (size_t)UINT32_MAX),
+        .size_hint = (uint32_t)KAP_MIN(kap_fold_count_points(&g->ring, 0), (size_t)UINT32_MAX),
     };
     if (s->windows)
         kap_windows_emit(s->windows, &b, &g->ring, &s->fields);
@@ -350,13 +362,19 @@ static inline void emit_due(struct kap_node *n, struct state *s, struct group *g
     emit_window(n, s, g, kg, g->next_emit_ns);
 }
 
+/* Notes that the points which arrive from now on are late. */
+static void mark_emitted(struct group *g)
+{
+    g->keeps_late_points = true;
+    g->emitted_points = (uint32_t)g->ring.n;
+}
+
 /* Emits the open window before a point after its end has arrived. */
 static void emit_early(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg)
 {
     g->was_emitted_early = true;
     emit_due(n, s, g, kg);
-    g->keeps_late_points = true;
-    g->emitted_points = (uint32_t)g->ring.n;
+    mark_emitted(g);
     update_charge(n, s, g);
 }
 
@@ -384,13 +402,46 @@ static void advance_time(struct kap_node *n, struct state *s, struct group *g, s
         g->next_emit_ns = kap_time_truncate(g->next_emit_ns, c->every_ns);
 }
 
-/* --- Points with unusual times --- */
-
 /* Returns whether `a_ns` is more than `by_ns` later than `b_ns`, without overflow. */
 static inline bool is_later_by(int64_t a_ns, int64_t b_ns, uint64_t by_ns)
 {
     return a_ns > b_ns && (uint64_t)a_ns - (uint64_t)b_ns > by_ns;
 }
+
+/* Returns whether a point with this time continues a run (window_fold.h), so that no window has only one of it and the
+ * last point. An aligned window begins a period before a multiple of `every`, or with the points that have arrived
+ * after an early emission. The points of a wrong clock stay apart, because they may have to be removed again. */
+static bool continues_run(const struct config *c, const struct group *g, int64_t t_ns)
+{
+    if (g->ring.n == 0 || (g->keeps_late_points && g->emitted_points >= g->ring.n))
+        return false;
+    const int64_t last_ns = kap_ring_last_time(&g->ring);
+    const int64_t earlier_ns = KAP_MIN(t_ns, last_ns), later_ns = KAP_MAX(t_ns, last_ns);
+    return !is_later_by(later_ns, earlier_ns, KAP_AHEAD_NS) &&
+           kap_time_truncate(add_saturating(later_ns, c->period_ns), c->every_ns) <=
+               add_saturating(earlier_ns, c->period_ns);
+}
+
+/* Adds a point to the ring of a window by time. Nothing is folded while a test looks at the points of the batches. */
+static void store_point(const struct kap_node *n, const struct state *s, struct group *g, const struct kap_point *p)
+{
+    if (s->keep.fold != KAP_FOLD_NONE && !(n->capture && n->capture->batch_point) &&
+        continues_run(s->cfg, g, p->time_ns))
+        kap_fold_point(&g->ring, p, &s->keep);
+    else
+        kap_ring_push(&g->ring, p, &s->keep);
+}
+
+/* Returns the group's ring, which the caller releases, and gives the group an empty one. That continues the count of
+ * chunks, so that the nodes below see all chunks as new, and drop the results that they have cached (sliding.h). */
+static struct kap_ring take_ring(struct group *g)
+{
+    const struct kap_ring taken = g->ring;
+    g->ring = (struct kap_ring){ .chunks = taken.chunks };
+    return taken;
+}
+
+/* --- Points with unusual times --- */
 
 /* Returns whether `t_ns` is so far before the end of the window that a wrong timestamp may have set that end. */
 static inline bool is_far_back(const struct state *s, const struct group *g, int64_t t_ns)
@@ -427,7 +478,7 @@ static bool has_two_clocks(struct state *s, const struct group *g, struct kap_gr
             return true;
         previous_ns = p.time_ns;
     }
-    return false;
+    return kap_fold_has_step_back(&g->ring);
 }
 
 /* For a time at or after the end of the window, returns whether it must be ignored: it is ahead of the clock, and other
@@ -463,18 +514,15 @@ static void report_ahead(struct kap_node *n, const struct kap_group *kg)
 static void set_window_back(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p)
 {
     const struct config *c = s->cfg;
-    /* Keep the ring's count of chunks, so that the nodes below see all chunks as new, and drop the partial results that
-     * they have cached (sliding.h). */
-    struct kap_ring kept = { .chunks = g->ring.chunks };
+    struct kap_ring former = take_ring(g);
     struct kap_point q = { .name = g->name, .group = p->group };
-    for (struct kap_ring_iter it = kap_ring_begin(&g->ring); kap_ring_next(&g->ring, &it, &s->fields, &q);)
+    g->was_emitted_early = g->keeps_late_points = false;
+    for (struct kap_unfolding u = kap_unfold_begin(&former); kap_unfold_next(&u, &s->fields, &q);)
         if (kap_was_far_ahead(n, q.time_ns, p->time_ns))
             report_ahead(n, p->group);
         else
-            kap_ring_push(&kept, &q, &s->keep);
-    kap_ring_done(&g->ring);
-    g->ring = kept;
-    g->was_emitted_early = g->keeps_late_points = false;
+            store_point(n, s, g, &q);
+    kap_ring_done(&former);
     g->runs_ahead = kap_node_is_far_ahead(n, p->time_ns);
     g->set_back_ns = kap_node_now(n);
     g->next_emit_ns = add_saturating(p->time_ns, c->every_ns);
@@ -643,19 +691,6 @@ static void add_point_by_count(struct kap_node *n, struct state *s, struct group
     }
 }
 
-/* Returns whether a point with this time continues a run (other_fields.h), so that no window has only one of it and the
- * last point. An aligned window begins a period before a multiple of `every`, or with the points that have arrived
- * after an early emission. */
-static bool continues_run(const struct state *s, const struct group *g, int64_t t_ns)
-{
-    const struct config *c = s->cfg;
-    if (!c->align || s->has_gaps || g->ring.n == 0 || (g->keeps_late_points && g->emitted_points >= g->ring.n))
-        return false;
-    const int64_t last_ns = kap_ring_last_time(&g->ring);
-    return last_ns <= t_ns &&
-           kap_time_truncate(add_saturating(t_ns, c->period_ns), c->every_ns) <= add_saturating(last_ns, c->period_ns);
-}
-
 static void on_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
 {
     struct state *s = state;
@@ -677,10 +712,7 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
         if (g->phase == PHASE_SILENT)
             end_silence(n, s, g, p->time_ns);
         advance_time(n, s, g, p->group, p->time_ns);
-        if (s->keep.rank != KAP_RANK_NONE && continues_run(s, g, p->time_ns))
-            kap_ring_push_to_run(&g->ring, p, &s->keep);
-        else
-            kap_ring_push(&g->ring, p, &s->keep);
+        store_point(n, s, g, p);
     }
     update_charge(n, s, g);
 }
@@ -762,7 +794,12 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
             advance_time(n, s, g, r->points->groups[i], time_ns);
             has_failed = kap_rows_has_task_failed(r);
         }
-        kap_ring_push_number(&g->ring, time_ns, key, type, v[i]);
+        if (s->keep.fold == KAP_FOLD_NONE) {
+            kap_ring_push_number(&g->ring, time_ns, key, type, v[i]);
+        } else {
+            const struct kap_field only = { key, kap_cell_value(type, v[i]) };
+            store_point(n, s, g, &(struct kap_point){ .time_ns = time_ns, .nfields = 1, .fields = &only });
+        }
         if (g->ring.bytes == g->charged)
             continue;
         kap_windows_prepare_charge(&windows);
@@ -791,10 +828,8 @@ static void on_barrier(struct kap_node *n, void *state, void *gs, const struct k
         start_window(n, s, g, b->group->dims->name ? b->group->dims->name : s->placeholder_name, b->time_ns);
     advance_time(n, s, g, b->group, b->time_ns);
     /* Points older than the barrier may still arrive, and must count in the next window. */
-    if (opens_window && s->cfg->every_ns && !s->has_gaps) {
-        g->keeps_late_points = true;
-        g->emitted_points = (uint32_t)g->ring.n;
-    }
+    if (opens_window && s->cfg->every_ns && !s->has_gaps)
+        mark_emitted(g);
     update_charge(n, s, g);
 }
 
@@ -807,13 +842,13 @@ static size_t count_pending(struct state *s, const struct group *g, struct kap_g
         return KAP_MIN(g->ring.n, (size_t)(is_filling ? g->count : g->count + c->every_count - g->next_emit_count));
     }
     if (g->keeps_late_points)
-        return g->ring.n - KAP_MIN(g->emitted_points, g->ring.n);
+        return kap_fold_count_points(&g->ring, KAP_MIN(g->emitted_points, g->ring.n));
     size_t pending = 0;
     struct kap_point p = { .name = g->name, .group = kg };
     for (struct kap_ring_iter it = kap_ring_begin(&g->ring);
          c->every_ns && kap_ring_next(&g->ring, &it, &s->fields, &p);)
         pending += pending || p.time_ns >= add_saturating(g->next_emit_ns, -c->every_ns);
-    return pending;
+    return kap_fold_count_points(&g->ring, g->ring.n - pending);
 }
 
 /* Counts the points that were never emitted as dropped, and passes the deletion of the group on. */
@@ -919,15 +954,9 @@ static void add_needed_columns(const struct kap_graph_node *node, struct kap_col
     kap_columns_below(node, c);
 }
 
-static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+static void save_group(const struct group *g, uint8_t version, struct kap_buf *out)
 {
-    const struct state *s = state;
-    const struct group *g = gs;
-    if (!kg && s->lacks_fields)
-        kap_columns_save(&s->keep, out);
-    if (!kg || g->phase == PHASE_NEW)
-        return;
-    struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
+    struct kap_snap w = kap_snap_writer(out, version);
     kap_snap_sym(&w, g->name);
     kap_snap_i64(&w, g->next_emit_ns);
     kap_snap_i64(&w, g->count);
@@ -937,14 +966,67 @@ static void save_state(struct kap_node *n, void *state, void *gs, struct kap_gro
     kap_snap_u64(&w, g->emitted_points | (g->phase == PHASE_SILENT ? SAVED_SILENT : 0) |
                          (g->follows_silence ? SAVED_FOLLOWS_SILENCE : 0));
     kap_ring_save(&g->ring, &w);
+    if (version > UNFOLDED_VERSION)
+        kap_fold_save(&g->ring, &w);
+}
+
+/* Saves a folded window as one with points that give the same results, which the previous release can read. */
+static void save_unfolded(struct state *s, const struct group *g, struct kap_group *kg, struct kap_buf *out)
+{
+    struct group unfolded = *g;
+    struct kap_point p = { .name = g->name, .group = kg };
+    struct kap_unfolding u = kap_unfold_begin(&g->ring);
+    u.spreads_sums = true;
+    unfolded.ring = (struct kap_ring){ 0 };
+    while (kap_unfold_next(&u, &s->fields, &p))
+        kap_ring_push(&unfolded.ring, &p, &s->keep);
+    unfolded.emitted_points = (uint32_t)(unfolded.ring.n -
+                                         kap_fold_count_points(&g->ring, KAP_MIN(g->emitted_points, g->ring.n)));
+    save_group(&unfolded, UNFOLDED_VERSION, out);
+    kap_ring_done(&unfolded.ring);
+}
+
+static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+{
+    struct state *s = state;
+    const struct group *g = gs;
+    if (!kg && s->lacks_fields)
+        kap_columns_save(&s->keep, out);
+    if (!kg || g->phase == PHASE_NEW)
+        return;
+    if (s->keep.fold == KAP_FOLD_NONE) {
+        save_group(g, UNFOLDED_VERSION, out);
+    } else if (kap_saving_has_older_reader()) {
+        /* Members of this release load both in this order, and so continue with the exact state. */
+        save_unfolded(s, g, kg, out);
+        save_group(g, SNAPSHOT_VERSION, kap_saving_get_supplement(n, KAP_SUPPLEMENT_THIRD));
+    } else {
+        save_group(g, SNAPSHOT_VERSION, out);
+    }
+}
+
+/* Folds the points that were loaded from an older snapshot, as if they had just arrived. */
+static void fold_loaded(const struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg)
+{
+    struct kap_ring loaded = take_ring(g);
+    struct kap_point p = { .name = g->name, .group = kg };
+    const size_t emitted = g->keeps_late_points ? KAP_MIN(g->emitted_points, loaded.n) : SIZE_MAX;
+    struct kap_ring_iter it = kap_ring_begin(&loaded);
+    g->keeps_late_points = false;
+    for (size_t i = 0; i <= loaded.n; i++) {
+        if (i == emitted)
+            mark_emitted(g);
+        if (kap_ring_next(&loaded, &it, &s->fields, &p))
+            store_point(n, s, g, &p);
+    }
+    kap_ring_done(&loaded);
 }
 
 /* Returns whether a snapshot has all fields that the nodes below read, after the script has changed. */
 static bool accepts_state(const struct kap_graph_node *node, struct kap_str data)
 {
     struct kap_columns needed = { 0 };
-    kap_columns_below(node, &needed);
-    kap_reduce_note_selector(node, &needed);
+    find_kept_columns(node, &needed);
     const bool accepts = kap_columns_were_kept(&needed, data);
     kap_columns_done(&needed);
     return accepts;
@@ -968,7 +1050,12 @@ static enum kap_status load_state(struct kap_node *n, void *state, void *gs, str
     const uint64_t emitted = r.version > 3 ? kap_snap_get_u64(&r) : 0;
     g->emitted_points = (uint32_t)emitted;
     g->follows_silence = emitted & SAVED_FOLLOWS_SILENCE;
+    kap_ring_done(&g->ring);
     kap_ring_load(&g->ring, &r, &s->keep);
+    if (r.version > UNFOLDED_VERSION)
+        kap_fold_load(&g->ring, &r);
+    else if (s->keep.fold != KAP_FOLD_NONE)
+        fold_loaded(n, s, g, kg);
     g->phase = !g->name ? PHASE_NEW : emitted & SAVED_SILENT ? PHASE_SILENT : PHASE_OPEN;
     if (s->silence_ns && g->phase == PHASE_OPEN &&
         is_later_by(kap_node_now(n), add_saturating(g->next_emit_ns, s->silence_ns), STALE_NS))

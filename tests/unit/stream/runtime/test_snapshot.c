@@ -7,6 +7,8 @@ static const char script[] =
     "var s = stream|from().measurement('m').groupBy('g')\n"
     "var t = stream|from().measurement('k').groupBy('g')\n"
     "s|window().period(7u).every(3u).align()|log()\n"
+    "s|window().period(19u).every(8u).align()|mean('v')\n"
+    "s|window().period(16u).every(8u).align()|max('v')|log()\n"
     "s|window().periodCount(5).everyCount(2)|mean('v')\n"
     "s|derivative('v').unit(1u)\n"
     "s|difference('i')\n"
