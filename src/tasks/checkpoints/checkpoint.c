@@ -27,8 +27,8 @@
 /* An encoded ID that is longer than NAME_MAX_BYTES is cut to NAME_KEPT_BYTES, and gets a hash. */
 enum { NAME_MAX_BYTES = 180, NAME_KEPT_BYTES = 120, HEADER_MAX_BYTES = 4096 };
 enum { PLAIN_FORMAT = 1, COMPRESSED_FORMAT = 2, BLOCK_BYTES = 256 << 10 };
-/* Snappy shrinks nothing to a 32nd, so a smaller file is not compressed. */
-enum { MIN_COMPRESSED_BYTES = BLOCK_BYTES / 32 };
+/* A smaller state is not compressed, because the disk writes whole pages anyway. */
+enum { MIN_COMPRESSED_BYTES = 4 << 10 };
 
 static enum kap_status fail_errno(struct kap_error *err, const char *what, const char *path)
 {
@@ -88,14 +88,14 @@ static void write_header(struct kap_buf *out, const struct kap_checkpoint_writer
     struct kap_json j;
     kap_json_init(&j, out, false);
     kap_json_object(&j);
-    kap_json_member_i64(&j, "format", state_bytes < BLOCK_BYTES ? PLAIN_FORMAT : COMPRESSED_FORMAT);
+    kap_json_member_i64(&j, "format", state_bytes < MIN_COMPRESSED_BYTES ? PLAIN_FORMAT : COMPRESSED_FORMAT);
     kap_json_member_cstr(&j, "task", w->task);
     kap_json_key(&j, "graph");
     snprintf(hex, sizeof hex, "%016llx", (unsigned long long)w->fingerprint);
     kap_json_cstr(&j, hex);
     kap_json_member_cstr(&j, "version", KAP_VERSION);
     kap_json_member_i64(&j, "bytes", bytes);
-    if (state_bytes >= BLOCK_BYTES)
+    if (state_bytes >= MIN_COMPRESSED_BYTES)
         kap_json_member_i64(&j, "state_bytes", state_bytes);
     kap_json_key(&j, "sum");
     snprintf(hex, sizeof hex, "%016llx", (unsigned long long)sum);
@@ -190,7 +190,7 @@ static enum kap_status store_block(struct kap_checkpoint_writer *w, struct kap_e
 {
     const size_t offset = w->header_bytes + w->bytes;
     struct kap_str stored = kap_buf_str(&w->block);
-    if (w->state_bytes >= BLOCK_BYTES) {
+    if (w->state_bytes >= MIN_COMPRESSED_BYTES) {
         kap_buf_reset(&w->compressed);
         kap_add_le32(&w->compressed, 0);
         kap_snappy_compress(stored, &w->compressed);
@@ -490,7 +490,7 @@ uint64_t kap_checkpoint_bytes(const char *dir, struct kap_str task)
     struct stat s;
     if (stat(path, &s) != 0)
         return 0;
-    json_auto_t *header = s.st_size >= MIN_COMPRESSED_BYTES ? read_header(path) : NULL;
+    json_auto_t *header = read_header(path);
     return KAP_MAX((uint64_t)s.st_size, get_state_bytes(header));
 }
 

@@ -10,7 +10,7 @@
  * - The fingerprint is a hash of the task's script, variables and graph. It shows whether the task has changed since.
  * - The position is the time of the latest entry of the input log that the state contains, or 0 if that is unknown.
  *
- * That is format 1. A state of 256 KiB or more has format 2, in which it is cut into blocks of that size. Each is
+ * That is format 1. A state of 4 KiB or more has format 2, in which it is cut into blocks of 256 KiB. Each is
  * compressed with Snappy, and follows its compressed size (4 bytes, little-endian). The header's "bytes" and "sum" then
  * describe what is stored, and "state_bytes" is the size of the state itself.
  *

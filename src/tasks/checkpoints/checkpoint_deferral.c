@@ -16,7 +16,7 @@
 
 enum {
     /* A state of at least this size is large. */
-    LARGE_BYTES = 64 << 10,
+    LARGE_BYTES = 16 << 10,
     /* A smaller total of large states is not worth a longer replay. */
     MIN_TOTAL_BYTES = 4 << 20,
     /* A checkpoint is postponed for at most this many rounds. */

@@ -224,7 +224,7 @@ static void check_large_state(struct kap_random *r)
     assert_in_range(kap_checkpoint_bytes(dir, KAP_STR("a")), size, size + 512);
     FILE *f = fopen(path, "r+b");
     assert_true(f && fseek(f, 0, SEEK_END) == 0);
-    assert_int_equal((size_t)ftell(f) < size / 2, size >= BLOCK);
+    assert_true((size_t)ftell(f) < size / 2);
     assert_true(fseek(f, 512 + (long)kap_random_below(r, 9000), SEEK_SET) == 0 && fputs("damage", f) >= 0 &&
                 fclose(f) == 0);
     assert_int_equal(kap_checkpoint_read(dir, KAP_STR("a"), 7, &got, &changed, &err), KAP_EINVAL);
@@ -234,6 +234,21 @@ static void check_large_state(struct kap_random *r)
 TEST_WITH(large_states_are_compressed, make_dir, drop_dir)
 {
     for_seeds(30, check_large_state);
+}
+
+TEST_WITH(a_state_of_a_few_pages_is_compressed, make_dir, drop_dir)
+{
+    KAP_AUTO_BUF struct kap_buf state = { 0 }, got = { 0 };
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/a.checkpoint", dir);
+    struct kap_error err;
+    struct stat info;
+    for (int host = 0; host < 300; host++)
+        kap_buf_addf(&state, "dc=east,role=database,host=%d", host);
+    put("a", 7, kap_buf_str(&state));
+    assert_true(stat(path, &info) == 0 && info.st_size <= 4096);
+    assert_int_equal(kap_checkpoint_bytes(dir, KAP_STR("a")), state.n);
+    OK(kap_checkpoint_read(dir, KAP_STR("a"), 7, &got, &changed, &err), &err);
+    assert_true(kap_str_eq(kap_buf_str(&got), kap_buf_str(&state)));
 }
 
 static bool only_b(void *ctx, struct kap_str task)
