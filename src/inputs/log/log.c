@@ -39,7 +39,7 @@ enum {
      * share of the log that FEWEST_SEGMENTS gives, or at MOST_NAME_BYTES, which the names of 30,000 Telegraf hosts
      * reach. */
     BYTES_PER_NAME_BYTE = 12,
-    FEWEST_SEGMENTS = 8,
+    FEWEST_SEGMENTS = 4,
     MOST_NAME_BYTES = 176 << 20,
     /* The most memory for the baselines of a segment (base/data/logged.h), which is enough for 15,000 Telegraf
      * hosts. */
