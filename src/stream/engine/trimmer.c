@@ -15,11 +15,14 @@
 #include <time.h>
 
 #define TRIM_ROUND_NS (500 * KAP_MS)
+/* The longest pause after a round that has found little. Counting the free memory of a large heap takes 25 ms or more,
+ * which once a minute would be 2 % of the work for 1,000 hosts. */
+#define MAX_STEADY_PAUSE_NS (10 * KAP_MINUTE)
 #define MAX_ALLOWANCE_NS (50 * KAP_MS)
 enum {
     /* The pause after a trim is this many times its processor time, but between a second and a minute. */
     PAUSE_FACTOR = 1000,
-    /* The same after a round that has found little free memory, as in a large heap under a steady load. */
+    /* The factor after a round that has found little free memory, as in a large heap under a steady load. */
     STEADY_PAUSE_FACTOR = 15000,
     /* The pause is ignored in this many calm rounds after a burst, during which the burst's memory becomes free. */
     ROUNDS_AFTER_BURST = 8,
@@ -94,11 +97,12 @@ static int64_t run_round(void *ctx)
         return TRIM_ROUND_NS;
     const int64_t began_ns = read_clock(CLOCK_THREAD_CPUTIME_ID);
     const size_t freed_bytes = trim(t, t->calm_rounds ? CALM_MIN_BYTES : BUSY_MIN_BYTES);
-    const int64_t factor = freed_bytes < BUSY_MIN_BYTES ? STEADY_PAUSE_FACTOR : PAUSE_FACTOR;
     const int64_t took_ns = read_clock(CLOCK_THREAD_CPUTIME_ID) - began_ns;
     t->used_ns += took_ns;
     t->allowance_ns -= is_paused ? took_ns : 0;
-    t->next_ns = t->at_ns + KAP_MAX(KAP_S, KAP_MIN(factor * took_ns, KAP_MINUTE));
+    const int64_t pause_ns = freed_bytes < BUSY_MIN_BYTES ? KAP_MIN(STEADY_PAUSE_FACTOR * took_ns, MAX_STEADY_PAUSE_NS)
+                                                          : KAP_MIN(PAUSE_FACTOR * took_ns, KAP_MINUTE);
+    t->next_ns = t->at_ns + KAP_MAX(KAP_S, pause_ns);
     return TRIM_ROUND_NS;
 }
 
