@@ -111,6 +111,12 @@ static void add_text(struct kap_request *rq, struct kap_str text)
 static void decompress_piece(struct kap_request *rq, struct kap_str compressed)
 {
     char text[32768];
+    /* The body of an agent usually arrives whole, and then needs no decompressor. */
+    const size_t whole_bytes = rq->unpacker ? 0 : kap_gunzip_member(compressed, text, sizeof text);
+    if (whole_bytes && !rq->too_large && !rq->is_body_refused) {
+        add_text(rq, kap_strn(text, whole_bytes));
+        return;
+    }
     if (!rq->unpacker)
         rq->unpacker = kap_unpacker_new();
     for (size_t n = sizeof text; n == sizeof text && !rq->too_large && !rq->is_body_refused;) {

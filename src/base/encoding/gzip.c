@@ -5,6 +5,7 @@
 #include "base/memory/mem.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <isa-l.h>
 #include <zlib.h>
 
@@ -173,6 +174,25 @@ const char *kap_unpacker_get_error(const struct kap_unpacker *u)
 bool kap_unpacker_is_complete(const struct kap_unpacker *u)
 {
     return !u->error && u->z.block_state == ISAL_BLOCK_FINISH;
+}
+
+size_t kap_gunzip_member(struct kap_str from, char *to, size_t capacity)
+{
+    assert(capacity <= UINT32_MAX);
+    uint32_t text_bytes; /* A member ends with this number. */
+    if (!has_plain_header(from) || from.n > PART_BYTES)
+        return 0;
+    memcpy(&text_bytes, from.p + from.n - sizeof text_bytes, sizeof text_bytes);
+    if (le32toh(text_bytes) > capacity)
+        return 0;
+    struct inflate_state z;
+    isal_inflate_init(&z);
+    z.crc_flag = ISAL_GZIP_NO_HDR_VER;
+    z.next_in = (uint8_t *)(uintptr_t)from.p + PLAIN_HEADER_BYTES;
+    z.avail_in = (uint32_t)from.n - PLAIN_HEADER_BYTES;
+    z.next_out = (uint8_t *)to;
+    z.avail_out = (uint32_t)capacity;
+    return isal_inflate_stateless(&z) == ISAL_DECOMP_OK && z.avail_in == 0 ? capacity - z.avail_out : 0;
 }
 
 bool kap_gunzip(struct kap_str from, size_t max_bytes, struct kap_buf *to)

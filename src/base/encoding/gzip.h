@@ -35,5 +35,8 @@ void kap_gzip(struct kap_str from, struct kap_buf *to);
  * appends nothing if the input is empty, invalid or incomplete. It also does so as soon as the result exceeds
  * `max_bytes`. */
 bool kap_gunzip(struct kap_str from, size_t max_bytes, struct kap_buf *to);
+/* Decompresses `from` into `to` if it is exactly one valid member with a plain header, and its text fits. Returns the
+ * size of the text, or 0 if the input needs an unpacker. This allocates nothing, and does not copy the text twice. */
+size_t kap_gunzip_member(struct kap_str from, char *to, size_t capacity);
 
 #endif

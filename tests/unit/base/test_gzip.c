@@ -133,6 +133,33 @@ TEST(one_call_reads_all_members_up_to_the_limit)
     }
 }
 
+TEST(only_one_whole_member_that_fits_is_read_without_an_unpacker)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 }, packed = { 0 };
+    char got[4096];
+    for (int i = 0; i < 100; i++)
+        kap_buf_addf(&text, "cpu,host=web%d usage=%d\n", i, i * 37 % 101);
+    kap_gzip(kap_buf_str(&text), &packed);
+    assert_int_equal(kap_gunzip_member(kap_buf_str(&packed), got, text.n), text.n);
+    assert_memory_equal(got, text.p, text.n);
+    assert_int_equal(kap_gunzip_member(kap_buf_str(&packed), got, text.n - 1), 0);
+    for (size_t i = 0; i < packed.n; i++) {
+        assert_int_equal(kap_gunzip_member(kap_strn(packed.p, i), got, sizeof got), 0);
+        packed.p[i] ^= 1;
+        const size_t n = kap_gunzip_member(kap_buf_str(&packed), got, sizeof got);
+        assert_true(n == 0 || (i < packed.n - 8 && kap_str_eq(kap_strn(got, n), kap_buf_str(&text))));
+        packed.p[i] ^= 1;
+    }
+    const size_t member_bytes = packed.n;
+    for (int zeros = 0; zeros < 12; zeros++) {
+        kap_buf_addc(&packed, 0);
+        assert_int_equal(kap_gunzip_member(kap_buf_str(&packed), got, sizeof got), 0);
+    }
+    packed.n = member_bytes;
+    kap_gzip(KAP_STR("more"), &packed);
+    assert_int_equal(kap_gunzip_member(kap_buf_str(&packed), got, sizeof got), 0);
+}
+
 TEST(memory_follows_the_smaller_of_the_text_and_the_limit)
 {
     enum { HUGE_BYTES = 16 << 20, MODEST_BYTES = 1 << 20 };
