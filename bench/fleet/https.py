@@ -14,15 +14,15 @@ def create_certificate(folder: Path, key: str) -> None:
 
 
 def enable_https(member: Any, key: str) -> None:
+    """Also gives the member an admin, so that every request needs credentials."""
     create_certificate(member.folder, key)
     settings = f'https-enabled = true\nhttps-certificate = "{member.folder}/cert.pem"\nhttps-private-key = "{member.folder}/key.pem"\n'
-    member.config.write_text(member.config.read_text().replace('[http]\n', '[http]\n' + settings))
+    member.config.write_text(member.config.read_text().replace('[http]\n', '[http]\nauth-enabled = true\n' + settings)
+                             + '[auth]\nfirst-admin = "ann"\nfirst-admin-password = "password"\n')
+    member.login = 'ann:password'
     member.tls = ssl.create_default_context(cafile=member.folder / 'cert.pem')
 
 
 def issue_token(servers: Any) -> str:
-    """Gives the cluster an admin, so that every request needs credentials from now on. Returns a token for writes."""
-    first = servers.members[0]
-    first.post('/users', {'name': 'ann', 'password': 'password', 'type': 'admin'})
-    servers.log_in('ann:password')
-    return str(first.post('/tokens', {'name': 'agents', 'permissions': ['write_points']})['token'])
+    """Returns a token for writes."""
+    return str(servers.members[0].post('/tokens', {'name': 'agents', 'permissions': ['write_points']})['token'])
