@@ -38,12 +38,14 @@ struct kap_alert_db {
     struct kap_map *events;
     /* The highest sequence number assigned so far. */
     int64_t last_seq;
+    struct kap_state_updates *updates;
 };
 
 /* The SQL expressions for the checksums of rows. */
 #define EVENT_SUM "kap_sum(place, hi, lo, meta, blob, handlers)"
 #define STATE_SUM "kap_sum(topic, id, stamp, blob)"
 #define DEAD_SUM "kap_sum(id, time, handler, error, blob)"
+#define BATCH_SUM "kap_sum(number, blob)"
 
 /* The migrations of the schema. The column event.handlers lists the handlers at the time when the event was stored,
  * each followed by a zero byte. */
@@ -74,10 +76,12 @@ static const char *const migrations[] = {
     "ALTER TABLE event ADD COLUMN sum INTEGER; UPDATE event SET sum = " EVENT_SUM ";"
     "ALTER TABLE state ADD COLUMN sum INTEGER; UPDATE state SET sum = " STATE_SUM ";"
     "ALTER TABLE dead ADD COLUMN sum INTEGER; UPDATE dead SET sum = " DEAD_SUM,
+    /* Version 6 adds the batches of storage/state_updates.h. */
+    "CREATE TABLE batch (number INTEGER PRIMARY KEY, blob BLOB NOT NULL, sum INTEGER)",
 };
 static const char *const damaged_rows[] = { ("event WHERE sum IS NOT " EVENT_SUM),
                                             ("state WHERE sum IS NOT " STATE_SUM), ("dead WHERE sum IS NOT " DEAD_SUM),
-                                            NULL };
+                                            ("batch WHERE sum IS NOT " BATCH_SUM), NULL };
 
 enum {
     PUT_EVENT,
@@ -89,6 +93,8 @@ enum {
     DROP_STATE,
     PUT_DEAD,
     DROP_DEAD,
+    PUT_BATCH,
+    DROP_BATCH,
 };
 static const char *const statements[] = {
     [PUT_EVENT] = ("INSERT OR REPLACE INTO event (place, hi, lo, meta, blob, handlers, sum)"
@@ -103,6 +109,8 @@ static const char *const statements[] = {
     [PUT_DEAD] = ("INSERT OR REPLACE INTO dead (id, time, handler, error, blob, sum)"
                   " VALUES (?1,?2,?3,?4,?5, kap_sum(?1,?2,?3,?4,?5))"),
     [DROP_DEAD] = "DELETE FROM dead WHERE id = ?",
+    [PUT_BATCH] = "INSERT OR REPLACE INTO batch (number, blob, sum) VALUES (?1,?2, kap_sum(?1,?2))",
+    [DROP_BATCH] = "DELETE FROM batch WHERE number = ?",
 };
 
 static const struct kap_db_schema schema = {
@@ -127,6 +135,27 @@ static void queue_steps(struct kap_alert_db *db, const struct kap_db_step *steps
 static struct kap_str key_bytes(const struct kap_alert_key *key)
 {
     return kap_strn((const char *)key, sizeof *key);
+}
+
+/* --- Batches of updates --- */
+
+static void put_batch(void *db, int64_t number, struct kap_str batch)
+{
+    const struct kap_db_value values[] = { kap_db_int(number), kap_db_blob(batch) };
+    queue_steps(db, &(struct kap_db_step){ PUT_BATCH, 2, values }, 1);
+}
+
+static void drop_batch(void *db, int64_t number)
+{
+    const struct kap_db_value value = kap_db_int(number);
+    queue_steps(db, &(struct kap_db_step){ DROP_BATCH, 1, &value }, 1);
+}
+
+/* Forgets which states are bases, so that the next version of each is stored whole. */
+static void reset_updates(struct kap_alert_db *db)
+{
+    kap_state_updates_free(db->updates);
+    db->updates = kap_state_updates_new((struct kap_batch_store){ put_batch, drop_batch, db });
 }
 
 /* --- Sequence numbers of events --- */
@@ -194,6 +223,7 @@ enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **re
     struct kap_alert_db *a = KAP_NEW(struct kap_alert_db);
     a->db = db;
     a->events = kap_map_new();
+    reset_updates(a);
     /* The state with the empty topic is this member's position in the replicated log. It is deleted after damage,
      * because the other members would otherwise send only later changes, and not the rows that were lost. */
     if (kap_damage_count() != reports)
@@ -211,6 +241,8 @@ void kap_alert_db_close(struct kap_alert_db *db)
 {
     if (!db)
         return;
+    kap_state_updates_flush(db->updates);
+    kap_state_updates_free(db->updates);
     kap_write_behind_close(db->db);
     size_t i = 0;
     void *stored;
@@ -223,6 +255,7 @@ void kap_alert_db_close(struct kap_alert_db *db)
 /* --- Loading --- */
 
 struct load {
+    struct kap_state_updates *updates;
     const struct kap_alert_db_loader *loader;
     struct kap_map *done; /* The set of ended deliveries, keyed by make_delivery_key(). */
 };
@@ -274,11 +307,23 @@ static bool load_event(void *ctx, struct sqlite3_stmt *st)
     return true;
 }
 
+static bool load_batch(void *ctx, struct sqlite3_stmt *st)
+{
+    const struct load *l = ctx;
+    kap_state_updates_load_batch(l->updates, sqlite3_column_int64(st, 0), kap_db_column(st, 1));
+    return true;
+}
+
 static bool load_state(void *ctx, struct sqlite3_stmt *st)
 {
     const struct load *l = ctx;
-    l->loader->state(l->loader->ctx, kap_db_column(st, 0), kap_db_column(st, 1), (uint64_t)sqlite3_column_int64(st, 2),
-                     kap_db_column(st, 3));
+    struct kap_state_version v = { kap_db_column(st, 0), kap_db_column(st, 1), (uint64_t)sqlite3_column_int64(st, 2),
+                                   kap_db_column(st, 3) };
+    KAP_AUTO_BUF struct kap_buf updated = { 0 };
+    const struct kap_str update = kap_state_updates_load_state(l->updates, &v);
+    if (update.n && l->loader->apply_update && l->loader->apply_update(v.blob, update, &updated))
+        v.blob = kap_buf_str(&updated);
+    l->loader->state(l->loader->ctx, v.topic, v.id, v.stamp, v.blob);
     return true;
 }
 
@@ -301,8 +346,11 @@ static enum kap_status load_all(struct kap_alert_db *db, struct load *l, struct 
                         load_marker, l, err));
     KAP_TRY(kap_db_read(kap_write_behind_db(db->db), "SELECT hi, lo, meta, blob, handlers FROM event ORDER BY place",
                         NULL, 0, load_event, l, err));
+    KAP_TRY(kap_db_read(kap_write_behind_db(db->db), "SELECT number, blob FROM batch ORDER BY number", NULL, 0,
+                        load_batch, l, err));
     KAP_TRY(kap_db_read(kap_write_behind_db(db->db), "SELECT topic, id, stamp, blob FROM state ORDER BY topic, id",
                         NULL, 0, load_state, l, err));
+    kap_state_updates_finish_loading(l->updates);
     return kap_db_read(kap_write_behind_db(db->db), "SELECT id, time, handler, error, blob FROM dead ORDER BY id", NULL,
                        0, load_dead, l, err);
 }
@@ -311,8 +359,10 @@ enum kap_status kap_alert_db_load(struct kap_alert_db *db, const struct kap_aler
                                   struct kap_error *err)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("alert.db") });
+    kap_state_updates_flush(db->updates);
     KAP_TRY(kap_write_behind_apply_all(db->db, err));
-    struct load l = { .loader = loader, .done = kap_map_new() };
+    reset_updates(db);
+    struct load l = { .updates = db->updates, .loader = loader, .done = kap_map_new() };
     const enum kap_status status = load_all(db, &l, err);
     kap_map_free(l.done);
     return status;
@@ -442,18 +492,33 @@ static void queue_state_change(struct kap_alert_db *db, const struct kap_db_step
                                                              .order = topic.n ? KAP_DB_BY_KEY : KAP_DB_IN_ORDER });
 }
 
+static void queue_whole_state(struct kap_alert_db *db, const struct kap_state_version *v)
+{
+    const struct kap_db_value values[] = { kap_db_text(v->topic), kap_db_text(v->id), kap_db_int((int64_t)v->stamp),
+                                           kap_db_blob(v->blob) };
+    queue_state_change(db, &(struct kap_db_step){ PUT_STATE, 4, values }, v->topic, v->id);
+}
+
 void kap_alert_db_put_state(struct kap_alert_db *db, struct kap_str topic, struct kap_str id, uint64_t stamp,
                             struct kap_str blob)
 {
-    const struct kap_db_value values[] = { kap_db_text(topic), kap_db_text(id), kap_db_int((int64_t)stamp),
-                                           kap_db_blob(blob) };
-    const struct kap_db_step step = { PUT_STATE, 4, values };
-    queue_state_change(db, &step, topic, id);
+    if (topic.n == 0) /* The position must not be stored before the updates that it covers. */
+        kap_state_updates_flush(db->updates);
+    kap_state_updates_forget(db->updates, topic, id);
+    queue_whole_state(db, &(struct kap_state_version){ topic, id, stamp, blob });
+}
+
+void kap_alert_db_update_state(struct kap_alert_db *db, const struct kap_state_version *v, uint64_t shape,
+                               struct kap_str update)
+{
+    if (!kap_state_updates_add(db->updates, v, shape, update))
+        queue_whole_state(db, v);
 }
 
 void kap_alert_db_drop_state(struct kap_alert_db *db, struct kap_str topic, struct kap_str id)
 {
     const struct kap_db_value values[] = { kap_db_text(topic), kap_db_text(id) };
+    kap_state_updates_forget(db->updates, topic, id);
     queue_state_change(db, &(struct kap_db_step){ DROP_STATE, 2, values }, topic, id);
 }
 
@@ -461,6 +526,7 @@ void kap_alert_db_drop_topic(struct kap_alert_db *db, struct kap_str topic)
 {
     const struct kap_db_value value = kap_db_text(topic);
     const struct kap_db_step step = { DROP_STATES, 1, &value };
+    kap_state_updates_forget_topic(db->updates, topic);
     kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = &step, .n = 1, .order = KAP_DB_IN_ORDER });
 }
 

@@ -15,6 +15,7 @@
 
 #include "base/containers/buf.h"
 #include "storage/db.h"
+#include "storage/state_updates.h"
 
 struct kap_alert_db;
 
@@ -43,6 +44,9 @@ struct kap_alert_db_loader {
     void (*event)(void *ctx, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
                   const struct kap_str *handlers, size_t nhandlers);
     void (*state)(void *ctx, struct kap_str topic, struct kap_str id, uint64_t stamp, struct kap_str blob);
+    /* Appends a stored state with its latest update, or returns false if that does not fit. It may be NULL if
+     * kap_alert_db_update_state() was never used. */
+    bool (*apply_update)(struct kap_str blob, struct kap_str update, struct kap_buf *out);
     /* May be NULL. */
     void (*dead)(void *ctx, const struct kap_alert_dead *letter);
     void *ctx;
@@ -65,6 +69,11 @@ void kap_alert_db_drop(struct kap_alert_db *db, struct kap_alert_key key, bool i
 /* Stores or replaces the state of an event ID. `stamp` is the caller's version number for it. */
 void kap_alert_db_put_state(struct kap_alert_db *db, struct kap_str topic, struct kap_str id, uint64_t stamp,
                             struct kap_str blob);
+/* Like kap_alert_db_put_state(), but stores only `update` if the stored state has the same `shape`
+ * (storage/state_updates.h). Updates are queued with the next state of the empty topic. Call
+ * kap_alert_db_load() first. */
+void kap_alert_db_update_state(struct kap_alert_db *db, const struct kap_state_version *v, uint64_t shape,
+                               struct kap_str update);
 /* Deletes the state of an event ID. */
 void kap_alert_db_drop_state(struct kap_alert_db *db, struct kap_str topic, struct kap_str id);
 /* Deletes all states of a topic. */

@@ -17,6 +17,7 @@ sources += files(
     'seglog.c',
     'segment.c',
     'stall.c',
+    'state_updates.c',
     'sync.c',
     'write_behind.c',
 )

@@ -56,6 +56,7 @@ sources += files(
     'table/nflog_entry.c',
     'table/nflog_lookup.c',
     'table/packed_row.c',
+    'table/post_times.c',
     'table/queries.c',
     'table/receivers.c',
     'table/reconcile.c',

@@ -497,7 +497,6 @@ void kap_alerts_free(struct kap_alerts *a)
     kap_silences_free(a->silences);
     kap_dead_letters_free(a->dead_letters);
     kap_buf_done(&a->api_url);
-    kap_buf_done(&a->encoded_row);
     kap_mutex_destroy(&a->lock);
     pthread_cond_destroy(&a->progress);
     kap_free(a);

@@ -106,8 +106,6 @@ struct kap_alerts {
     } delayed;
     /* The records that alerts_upgrade.c converts during the server's startup. May be NULL. */
     struct old_records *old_records;
-    /* A scratch buffer for encoding a row. */
-    struct kap_buf encoded_row;
     /* While a drain is in progress, the function to call when it ends. Otherwise NULL. */
     void (*on_drained)(void *ctx);
     void *drained_ctx;

@@ -13,6 +13,7 @@
 #include "alerts/state/grouping/group_event.h"
 #include "alerts/state/lifecycle/statements.h"
 #include "base/memory/mem.h"
+#include "cluster/alerts/stored_rows.h"
 
 /* --- Events and rows --- */
 
@@ -483,13 +484,6 @@ void alerts_replog_report_outcome(struct kap_alerts *a, const struct kap_dispatc
 
 /* --- The outbox on disk --- */
 
-static void store_state(struct kap_alerts *a, const struct kap_replog_store *op)
-{
-    kap_buf_reset(&a->encoded_row);
-    kap_alerts_wrap_row(op->blob, &a->encoded_row);
-    kap_alert_db_put_state(a->db, op->topic, op->id, op->index, kap_buf_str(&a->encoded_row));
-}
-
 /* Queues one change for the outbox. */
 static void store_change(void *ctx, const struct kap_replog_store *op)
 {
@@ -508,7 +502,7 @@ static void store_change(void *ctx, const struct kap_replog_store *op)
         kap_alert_db_mark_done(a->db, key, op->handler, kap_clock_wall(a->opts.clock), NULL, NULL, 0);
         break;
     case KAP_REPLOG_STORE_DROP: kap_alert_db_drop(a->db, key, op->is_marked); break;
-    case KAP_REPLOG_STORE_STATE: store_state(a, op); break;
+    case KAP_REPLOG_STORE_STATE: kap_stored_rows_put(a->db, op->topic, op->id, op->index, op->blob); break;
     case KAP_REPLOG_STORE_TOPIC: kap_alert_db_drop_topic(a->db, op->topic); break;
     /* Topics always have a name, so the position of the log (how far this member has got in it) is stored under an
      * empty one. It is then read before all states when the server next starts. */
@@ -568,9 +562,11 @@ static void load_dead_letter(void *ctx, const struct kap_alert_dead *letter)
 
 enum kap_status alerts_replog_load(struct kap_alerts *a, struct kap_error *err)
 {
-    const struct kap_alert_db_loader loader = {
-        .event = load_event, .state = load_state, .dead = load_dead_letter, .ctx = a
-    };
+    const struct kap_alert_db_loader loader = { .event = load_event,
+                                                .state = load_state,
+                                                .apply_update = kap_stored_rows_apply_update,
+                                                .dead = load_dead_letter,
+                                                .ctx = a };
     const enum kap_status status = kap_alert_db_load(a->db, &loader, err);
     a->is_loaded = status == KAP_OK;
     if (a->is_loaded)

@@ -11,4 +11,5 @@ sources += files(
     'alerts_upgrade.c',
     'backlog.c',
     'dead_letters.c',
+    'stored_rows.c',
 )

@@ -11,6 +11,7 @@
 #include "base/memory/mem.h"
 #include "protocol/catalog/catalog.h"
 #include "cluster/alerts/alerts.h"
+#include "cluster/alerts/stored_rows.h"
 #include "cluster/membership/cluster.h"
 #include "cluster/membership/member_file.h"
 #include "server/backup/history.h"
@@ -179,7 +180,9 @@ static void note_existing_alert(void *ctx, struct kap_str topic, struct kap_str 
 /* Opens alert.db, and loads the times of its alerts into `existing`. */
 static enum kap_status open_alert_db(struct alert_restore *t)
 {
-    const struct kap_alert_db_loader loader = { .event = ignore_event, .state = note_existing_alert, .ctx = t };
+    const struct kap_alert_db_loader loader = {
+        .event = ignore_event, .state = note_existing_alert, .apply_update = kap_stored_rows_apply_update, .ctx = t
+    };
     const unsigned damaged = kap_damage_count();
     KAP_TRY(kap_alert_db_open(t->data_dir, &t->db, t->err));
     if (kap_damage_count() != damaged)

@@ -1,6 +1,7 @@
 #include "storage/alert_db.h"
 
 #include "dir.h"
+#include "seeded.h"
 #include <sqlite3.h>
 
 static char seen[4096];
@@ -242,6 +243,121 @@ TEST_WITH(test_topic_states, make_test_dir, drop_test_dir)
     load(db);
     assert_string_equal(seen, "state t2 b 6 u\n");
     kap_alert_db_close(db);
+}
+
+/* --- Updates --- */
+
+enum { MODEL_STATES = 6 };
+
+/* The latest version of each state, which is a letter for its shape and one for its update. Without a stamp the state
+ * does not exist. */
+struct model {
+    struct model_state {
+        uint64_t stamp;
+        char blob[2];
+    } v[MODEL_STATES];
+    size_t nloaded;
+};
+
+static struct kap_str get_model_topic(size_t i)
+{
+    return i % 2 ? KAP_STR("odd") : KAP_STR("even");
+}
+
+static bool replace_second_letter(struct kap_str blob, struct kap_str update, struct kap_buf *out)
+{
+    kap_buf_addc(out, blob.p[0]);
+    kap_buf_add(out, update);
+    return true;
+}
+
+static void compare_with_model(void *ctx, struct kap_str topic, struct kap_str id, uint64_t stamp, struct kap_str blob)
+{
+    struct model *m = ctx;
+    if (topic.n == 0)
+        return;
+    const struct model_state *s = &m->v[id.p[0] - '0'];
+    assert_int_equal(stamp, s->stamp);
+    assert_true(kap_str_eq(blob, kap_strn(s->blob, sizeof s->blob)));
+    m->nloaded++;
+}
+
+static void check_model(struct kap_alert_db *db, struct model *m)
+{
+    const struct kap_alert_db_loader comparer = { .state = compare_with_model,
+                                                  .apply_update = replace_second_letter,
+                                                  .ctx = m };
+    struct kap_error err;
+    m->nloaded = 0;
+    assert_int_equal(kap_alert_db_load(db, &comparer, &err), KAP_OK);
+    for (size_t i = 0; i < MODEL_STATES; i++)
+        m->nloaded -= m->v[i].stamp != 0;
+    assert_int_equal(m->nloaded, 0);
+}
+
+/* Makes one random change to the database and the model. Most are updates, and shapes often come back. */
+static void change_model(struct kap_alert_db *db, struct model *m, struct kap_random *r, uint64_t stamp)
+{
+    const size_t i = kap_random_below(r, MODEL_STATES), action = kap_random_below(r, 40);
+    struct model_state *s = &m->v[i];
+    const struct kap_state_version v = { get_model_topic(i), kap_strn(&"012345"[i], 1), stamp,
+                                         kap_strn(s->blob, sizeof s->blob) };
+    if (action == 0) {
+        kap_alert_db_drop_topic(db, v.topic);
+        for (size_t k = i % 2; k < MODEL_STATES; k += 2)
+            m->v[k].stamp = 0;
+    } else if (action < 3) {
+        kap_alert_db_drop_state(db, v.topic, v.id);
+        s->stamp = 0;
+    } else if (action < 12) {
+        kap_alert_db_put_state(db, KAP_STR(""), KAP_STR(""), 0, KAP_STR("position"));
+    } else {
+        s->stamp = stamp;
+        s->blob[0] = (char)(action < 16 ? 'B' : 'A');
+        s->blob[1] = (char)('a' + kap_random_below(r, 3));
+        if (action % 13 == 0)
+            kap_alert_db_put_state(db, v.topic, v.id, stamp, v.blob);
+        else
+            kap_alert_db_update_state(db, &v, (uint64_t)s->blob[0], kap_strn(s->blob + 1, 1));
+    }
+}
+
+static int64_t count_batches(void)
+{
+    char path[512];
+    sqlite3 *db;
+    sqlite3_stmt *count;
+    snprintf(path, sizeof path, "%s/alert.db", test_dir);
+    assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
+    assert_int_equal(sqlite3_prepare_v2(db, "SELECT count(*) FROM batch", -1, &count, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_step(count), SQLITE_ROW);
+    const int64_t n = sqlite3_column_int64(count, 0);
+    sqlite3_finalize(count);
+    sqlite3_close(db);
+    return n;
+}
+
+static void check_random_updates(struct kap_random *r)
+{
+    struct model m = { 0 };
+    struct kap_alert_db *db = open_db();
+    kap_alert_db_drop_topic(db, get_model_topic(0));
+    kap_alert_db_drop_topic(db, get_model_topic(1));
+    for (uint64_t stamp = 1; stamp <= 400; stamp++) {
+        if (stamp == 1 || kap_random_below(r, 50) == 0)
+            check_model(db, &m);
+        change_model(db, &m, r, stamp);
+    }
+    kap_alert_db_close(db);
+    assert_in_range(count_batches(), 0, MODEL_STATES);
+    db = open_db();
+    check_model(db, &m);
+    kap_alert_db_close(db);
+}
+
+TEST_WITH(test_updates_give_the_latest_states_and_leave_no_outdated_batch, make_test_dir, drop_test_dir)
+{
+    for_seeds(10, check_random_updates);
 }
 
 int main(void)

@@ -8,10 +8,11 @@
  *   2  only the encoded event. If that is marked as quiet, its previous level is the one that was last sent
  *
  * Loading a row of version 2 rebuilds its active alert from the event. */
-#include "alerts/state/table/table_internal.h"
+#include "alerts/state/table/packed_row.h"
 
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/table/encoding.h"
+#include "alerts/state/table/table_internal.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
@@ -27,14 +28,19 @@ static bool has_thread(const struct kap_active_alert *o)
     return false;
 }
 
+void kap_packed_row_begin(const struct kap_active_alert *o, enum kap_level sent_level, struct kap_buf *out)
+{
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
+    if (o)
+        kap_active_alert_encode(o, &encoded);
+    kap_buf_addc(out, has_thread(o) ? THREAD_VERSION : ROW_VERSION);
+    kap_buf_addc(out, (char)sent_level);
+    kap_add_str(out, kap_buf_str(&encoded));
+}
+
 static void pack_row(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st, struct kap_buf *out)
 {
-    kap_buf_reset(&ts->scratch);
-    if (st->active_alert)
-        kap_active_alert_encode(st->active_alert, &ts->scratch);
-    kap_buf_addc(out, has_thread(st->active_alert) ? THREAD_VERSION : ROW_VERSION);
-    kap_buf_addc(out, (char)st->sent_level);
-    kap_add_str(out, kap_buf_str(&ts->scratch));
+    kap_packed_row_begin(st->active_alert, st->sent_level, out);
     kap_buf_add(out, kap_state_get_event(ts, t, st));
 }
 
@@ -76,21 +82,11 @@ void kap_event_pack_row(const struct kap_event *ev, struct kap_buf *out)
     kap_event_encode(ev, out);
 }
 
-/* The parts of a packed row. The strings point into it. */
-struct parts {
-    /* The row is complete. Otherwise its active alert has to be rebuilt from the event. */
-    bool is_complete;
-    enum kap_level sent_level;
-    /* The encoded active alert, which is empty if the row has none, and the encoded event. */
-    struct kap_str active_alert, event;
-};
-
-/* Splits a packed row into its parts. Returns false if it is damaged or has an unknown version. */
-static bool split_row(struct kap_str packed, struct parts *ret)
+bool kap_packed_row_split(struct kap_str packed, struct kap_row_parts *ret)
 {
     struct kap_reader r = { .in = packed };
     const uint8_t version = kap_get_byte(&r, "version");
-    *ret = (struct parts){ .is_complete = version == ROW_VERSION || version == THREAD_VERSION };
+    *ret = (struct kap_row_parts){ .is_complete = version == ROW_VERSION || version == THREAD_VERSION };
     if (ret->is_complete) {
         ret->sent_level = (enum kap_level)(kap_get_byte(&r, "level") & 3);
         ret->active_alert = kap_get_bytes(&r, "cells");
@@ -101,17 +97,17 @@ static bool split_row(struct kap_str packed, struct parts *ret)
 
 bool kap_packed_row_get_event(struct kap_str packed, struct kap_str *ret)
 {
-    struct parts p;
-    const bool is_good = split_row(packed, &p);
+    struct kap_row_parts p;
+    const bool is_good = kap_packed_row_split(packed, &p);
     *ret = p.event;
     return is_good;
 }
 
 bool kap_packed_row_read_times(struct kap_str packed, struct kap_row_times *ret)
 {
-    struct parts p;
+    struct kap_row_parts p;
     struct kap_event *ev;
-    if (!split_row(packed, &p) || kap_event_decode(p.event, &ev, NULL) != KAP_OK)
+    if (!kap_packed_row_split(packed, &p) || kap_event_decode(p.event, &ev, NULL) != KAP_OK)
         return false;
     struct kap_active_alert *o = p.active_alert.n ? kap_active_alert_decode(p.active_alert) : NULL;
     *ret = (struct kap_row_times){ ev->time_ns, o ? kap_alert_timestamps_latest(&o->timestamps) : ev->time_ns };
@@ -183,7 +179,7 @@ struct loading {
     struct kap_topics *ts;
     struct kap_topic *t;
     struct kap_event *ev;
-    struct parts parts;
+    struct kap_row_parts parts;
     /* The decoded active alert, until the table takes it. It is NULL if the row has none, or if it has to be
      * rebuilt. */
     struct kap_active_alert *alert;
@@ -199,7 +195,8 @@ struct loading {
  * cannot be read. A damaged active alert is not an error, but is rebuilt from the event. */
 static bool begin_loading(struct loading *l, struct kap_row_name row, struct kap_str packed)
 {
-    if (!l->ev && (!split_row(packed, &l->parts) || kap_event_decode(l->parts.event, &l->ev, NULL) != KAP_OK))
+    if (!l->ev &&
+        (!kap_packed_row_split(packed, &l->parts) || kap_event_decode(l->parts.event, &l->ev, NULL) != KAP_OK))
         return false;
     /* The event may name another topic, because release 0.2.0 copied states between topics. */
     l->ev->topic = kap_arena_str(l->ev->arena, row.topic);

@@ -1,8 +1,12 @@
-/* Rows that come from elsewhere: those of version 2, and those of the other side of a partition. */
+/* Rows that come from elsewhere: those of version 2, those with stored post times, and those of the other side of a partition. */
 #include "driver.h"
+#include "seeded.h"
 
 #include "alerts/state/conversions/conversions.h"
+#include "alerts/state/events/posted_event.h"
+#include "alerts/state/table/post_times.h"
 #include "alerts/state/topics/topics_internal.h"
+#include "base/encoding/json_member.h"
 
 #define X row_of("t", "x")
 
@@ -498,6 +502,57 @@ WORLD_TEST(compaction_keeps_an_event_that_barely_resembles_the_pattern)
     const bool is_intact = kap_str_is(kap_state_get_event(ts, t, kap_state_find(t, KAP_STR("x"))), event);
     kap_unlock(&ts->lock);
     assert_true(is_intact);
+}
+
+/* Posts "DiskFull" with random times, which changes the rest of its row only if the summary or the start is new. */
+static void post_at_random(struct world *w, struct kap_random *r, const char *summary, int64_t starts_ns)
+{
+    struct kap_buf command = { 0 };
+    advance(w, 1 + (int64_t)kap_random_below(r, KAP_MINUTE));
+    const int64_t lasts_ns = KAP_HOUR + (int64_t)kap_random_below(r, KAP_HOUR);
+    json_auto_t *alert = json_pack("{s:{s:s}}", "annotations", "summary", summary);
+    struct kap_event *ev = kap_event_new();
+    kap_json_set_time(alert, "endsAt", w->now_ns + lasts_ns);
+    ev->topic = KAP_STR("t");
+    ev->task = ev->name = KAP_STR("DiskFull");
+    ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
+    ev->level = KAP_LEVEL_CRITICAL;
+    ev->time_ns = w->now_ns;
+    ev->duration_ns = w->now_ns - starts_ns;
+    kap_posted_event_set_labels(ev, NULL);
+    kap_posted_event_set_fields(ev, alert);
+    kap_command_post(ev, starts_ns, w->now_ns + lasts_ns, &command);
+    kap_event_unref(ev);
+    execute(w, &command);
+}
+
+static void check_post_times(struct kap_random *r)
+{
+    struct world *w = world_new(NULL);
+    KAP_AUTO_BUF struct kap_buf base = { 0 };
+    const int64_t began_ns = w->now_ns;
+    uint64_t base_shape = 0, shape;
+    for (int i = 0; i < 12; i++) {
+        KAP_AUTO_BUF struct kap_buf packed = { 0 }, times = { 0 }, restored = { 0 };
+        post_at_random(w, r, i < 4 ? "97 %" : "98 %", began_ns - (i >= 8 && i % 2 == 0 ? KAP_S : 0));
+        assert_true(kap_topics_pack_row(follower(w), row_of("t", "DiskFull"), &packed));
+        assert_true(kap_post_times_split(kap_buf_str(&packed), &times, &shape));
+        assert_int_equal(shape != base_shape, i % 4 == 0);
+        if (shape != base_shape) {
+            kap_buf_reset(&base);
+            kap_buf_add(&base, kap_buf_str(&packed));
+            base_shape = shape;
+        }
+        assert_false(kap_post_times_apply(kap_buf_str(&base), kap_strn(times.p, times.n - 1), &restored));
+        assert_true(kap_post_times_apply(kap_buf_str(&base), kap_buf_str(&times), &restored));
+        assert_true(kap_str_eq(kap_buf_str(&restored), kap_buf_str(&packed)));
+    }
+    world_free(w);
+}
+
+TEST(test_the_post_times_restore_the_exact_row_until_a_text_or_a_sender_is_new)
+{
+    for_seeds(20, check_post_times);
 }
 
 int main(void)
