@@ -11,6 +11,7 @@
 #include "base/memory/mem.h"
 #include "base/threads/activity.h"
 #include "base/time/duration.h"
+#include "storage/blob_compression.h"
 #include "storage/damage.h"
 #include "storage/db_repair.h"
 #include "storage/write_behind.h"
@@ -76,7 +77,7 @@ static const char *const migrations[] = {
     "ALTER TABLE event ADD COLUMN sum INTEGER; UPDATE event SET sum = " EVENT_SUM ";"
     "ALTER TABLE state ADD COLUMN sum INTEGER; UPDATE state SET sum = " STATE_SUM ";"
     "ALTER TABLE dead ADD COLUMN sum INTEGER; UPDATE dead SET sum = " DEAD_SUM,
-    /* Version 6 adds the batches of storage/state_updates.h. */
+    /* Version 6 adds the batches of storage/state_updates.h. These and the states may now be compressed. */
     "CREATE TABLE batch (number INTEGER PRIMARY KEY, blob BLOB NOT NULL, sum INTEGER)",
 };
 static const char *const damaged_rows[] = { ("event WHERE sum IS NOT " EVENT_SUM),
@@ -141,7 +142,8 @@ static struct kap_str key_bytes(const struct kap_alert_key *key)
 
 static void put_batch(void *db, int64_t number, struct kap_str batch)
 {
-    const struct kap_db_value values[] = { kap_db_int(number), kap_db_blob(batch) };
+    KAP_AUTO_BUF struct kap_buf scratch = { 0 };
+    const struct kap_db_value values[] = { kap_db_int(number), kap_db_blob(kap_blob_compress(batch, &scratch)) };
     queue_steps(db, &(struct kap_db_step){ PUT_BATCH, 2, values }, 1);
 }
 
@@ -310,16 +312,18 @@ static bool load_event(void *ctx, struct sqlite3_stmt *st)
 static bool load_batch(void *ctx, struct sqlite3_stmt *st)
 {
     const struct load *l = ctx;
-    kap_state_updates_load_batch(l->updates, sqlite3_column_int64(st, 0), kap_db_column(st, 1));
+    KAP_AUTO_BUF struct kap_buf scratch = { 0 };
+    kap_state_updates_load_batch(l->updates, sqlite3_column_int64(st, 0),
+                                 kap_blob_expand(kap_db_column(st, 1), &scratch));
     return true;
 }
 
 static bool load_state(void *ctx, struct sqlite3_stmt *st)
 {
     const struct load *l = ctx;
+    KAP_AUTO_BUF struct kap_buf scratch = { 0 }, updated = { 0 };
     struct kap_state_version v = { kap_db_column(st, 0), kap_db_column(st, 1), (uint64_t)sqlite3_column_int64(st, 2),
-                                   kap_db_column(st, 3) };
-    KAP_AUTO_BUF struct kap_buf updated = { 0 };
+                                   kap_blob_expand(kap_db_column(st, 3), &scratch) };
     const struct kap_str update = kap_state_updates_load_state(l->updates, &v);
     if (update.n && l->loader->apply_update && l->loader->apply_update(v.blob, update, &updated))
         v.blob = kap_buf_str(&updated);
@@ -494,8 +498,9 @@ static void queue_state_change(struct kap_alert_db *db, const struct kap_db_step
 
 static void queue_whole_state(struct kap_alert_db *db, const struct kap_state_version *v)
 {
+    KAP_AUTO_BUF struct kap_buf scratch = { 0 };
     const struct kap_db_value values[] = { kap_db_text(v->topic), kap_db_text(v->id), kap_db_int((int64_t)v->stamp),
-                                           kap_db_blob(v->blob) };
+                                           kap_db_blob(kap_blob_compress(v->blob, &scratch)) };
     queue_state_change(db, &(struct kap_db_step){ PUT_STATE, 4, values }, v->topic, v->id);
 }
 

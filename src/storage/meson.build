@@ -3,6 +3,7 @@ sources += files(
     'backup_alerts.c',
     'backup_audit.c',
     'backup_history.c',
+    'blob_compression.c',
     'catalog_db.c',
     'damage.c',
     'db.c',

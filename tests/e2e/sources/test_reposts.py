@@ -11,7 +11,7 @@ import unittest
 from cluster import Cluster, kill_together, wait_equal, wait_one_view, wait_stored
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-ALERTS = 20
+ALERTS = 40
 
 
 def format_time(seconds):
@@ -74,8 +74,9 @@ class Reposts(unittest.TestCase):
     def test_each_member_has_the_latest_end_after_a_kill(self):
         members = self.enterContext(Cluster(BUILD, ('a', 'b'))).start().join().members
         wait_one_view(members)
-        self.post(members, 1)
-        self.check_after_kill(members, self.post(members, 2))
+        long_summary = 'The node is down. ' * 50  # Its rows are stored compressed.
+        self.post(members, 1, long_summary)
+        self.check_after_kill(members, self.post(members, 2, long_summary))
 
 
 if __name__ == '__main__':

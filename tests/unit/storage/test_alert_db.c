@@ -2,6 +2,7 @@
 
 #include "dir.h"
 #include "seeded.h"
+#include "storage/blob_compression.h"
 #include <sqlite3.h>
 
 static char seen[4096];
@@ -358,6 +359,26 @@ static void check_random_updates(struct kap_random *r)
 TEST_WITH(test_updates_give_the_latest_states_and_leave_no_outdated_batch, make_test_dir, drop_test_dir)
 {
     for_seeds(10, check_random_updates);
+}
+
+static void check_compression(struct kap_random *r)
+{
+    KAP_AUTO_BUF struct kap_buf blob = { 0 }, compressed = { 0 }, expanded = { 0 };
+    const size_t n = kap_random_below(r, 3000), nletters = 1 + kap_random_below(r, 2) * 255;
+    kap_buf_adds(&blob, ONE_OF(r, "x", "\x89LZ4blob"));
+    while (blob.n < n)
+        kap_buf_addc(&blob, (char)kap_random_below(r, nletters));
+    const struct kap_str stored = kap_blob_compress(kap_buf_str(&blob), &compressed);
+    assert_true(kap_str_eq(kap_blob_expand(stored, &expanded), kap_buf_str(&blob)));
+    if (n < 1000 || nletters > 1)
+        return;
+    assert_in_range(stored.n, 1, 100);
+    assert_int_equal(kap_blob_expand(kap_strn(stored.p, stored.n - 1), &expanded).n, 0);
+}
+
+TEST(test_any_blob_comes_back_from_its_stored_form)
+{
+    for_seeds(200, check_compression);
 }
 
 int main(void)
