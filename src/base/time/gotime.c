@@ -204,7 +204,9 @@ static bool starts_lower(struct kap_str s)
 /* Returns the index in `chunks` of the layout element that `s` starts with, or -1. */
 static int match_chunk(struct kap_str s)
 {
-    for (size_t i = 0; i < KAP_COUNT(chunks); i++) {
+    for (size_t i = 0; s.n && i < KAP_COUNT(chunks); i++) {
+        if (chunks[i].text[0] != s.p[0])
+            continue;
         const struct kap_str text = kap_str(chunks[i].text);
         if (!kap_str_has_prefix(s, text))
             continue;

@@ -5,6 +5,7 @@
 
 #include "alerts/state/inhibition/inhibitions.h"
 #include "api/http/long_response.h"
+#include "base/time/duration.h"
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -30,10 +31,13 @@ void kap_alertmanager_refuse_invalid(struct kap_request *rq, int status, int cod
     kap_reply_body(rq, status, NULL);
 }
 
+/* A list has three times for each alert, so this avoids the slower kap_time_format(). */
 void kap_alertmanager_write_time(struct kap_json *j, const char *key, int64_t time_ns)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_time_format(&text, time_ns, KAP_STR("2006-01-02T15:04:05.000Z07:00"));
+    kap_time_rfc3339nano(&text, time_ns);
+    text.n = strlen("2006-01-02T15:04:05");
+    kap_buf_addf(&text, ".%03dZ", (int)((time_ns % KAP_S + KAP_S) % KAP_S / KAP_MS));
     kap_json_member_str(j, key, kap_buf_str(&text));
 }
 
@@ -302,6 +306,8 @@ static void open_group(struct listing *l, struct kap_str topic)
  * parameters. */
 static bool has_wanted_state(const struct query *q, const struct kap_event *ev)
 {
+    if (q->active && q->silenced && q->inhibited)
+        return true;
     const bool is_silenced = list_silencers(q, ev, NULL), is_inhibited = kap_topics_is_inhibited(q->api->topics, ev);
     return is_silenced || is_inhibited ? (q->silenced || !is_silenced) && (q->inhibited || !is_inhibited) : q->active;
 }
