@@ -40,6 +40,7 @@ sources += files(
     'lifecycle/succession.c',
     'lifecycle/tasks.c',
     'listing/filter.c',
+    'listing/id_search.c',
     'listing/list.c',
     'listing/row_filter.c',
     'listing/term_reader.c',

@@ -238,6 +238,20 @@ class Server(Hosts, unittest.TestCase):
         [incident] = wait_for('one incident', lambda: [i['id'] for i in self.member.get('/alerts/incidents')['incidents'] if i['open'] == 12])
         self.assertEqual([row['count'] for row in self.member.get(f'/alerts/events?fold=incident&incident={incident}&filter=team=db')['events']], [6])
 
+    def test_an_id_is_found_once_and_hides_equal_names(self):
+        def list_called(name):
+            return sorted((found['topic'], found['id']) for found in self.member.get(f'/alerts/events?name={name}')['events'])
+
+        def post(**labels):
+            self.assertEqual(self.member.request('POST', '/api/v2/alerts', [{'labels': {'alertname': 'Down', **labels}}])[0], 200)
+
+        self.member.post('/alerts/topics/a/handlers', {'id': 'h', 'kind': 'publish', 'options': {'topics': ['copies']}})
+        post(topic='a', severity='warning')
+        self.assertEqual(list_called('Down'), [('a', 'Down{severity="warning"}')])
+        post(topic='a')
+        wait_for('the published copy', lambda: self.member.request('GET', '/kapacitor/v1/alerts/topics/copies/events/Down')[0] == 200)
+        self.assertEqual(list_called('Down'), [('a', 'Down')])
+
 
 del Page
 

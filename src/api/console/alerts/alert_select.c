@@ -4,6 +4,7 @@
 
 #include "alerts/silences/matcher.h"
 #include "alerts/state/events/identity.h"
+#include "alerts/state/listing/id_search.h"
 #include "alerts/state/listing/listed_event.h"
 #include "alerts/state/topics/topics.h"
 #include "base/containers/map.h"
@@ -148,6 +149,16 @@ static void select_if_matching(void *ctx, const struct kap_listed_alert *a)
     s->items[s->n++] = it;
 }
 
+/* Selects the alerts that have the query's name as their ID, and returns whether any was counted. An ID hides equal
+ * names of other alerts, so a command for one alert need not go through all. */
+static bool select_by_id(struct alert_selection *s)
+{
+    static const struct alert_selection empty;
+    if (s->name.n)
+        kap_listing_each_with_id(s->listing, s->api->topics, s->name, select_if_matching, s);
+    return memcmp(s->counts, empty.counts, sizeof s->counts) != 0;
+}
+
 /* --- Parsing the query --- */
 
 /* Converts a comma-separated list of names to a bit set. `read` gives the bit number of a name. An empty list yields
@@ -222,7 +233,7 @@ enum kap_status alert_select(const struct kap_api *api, const struct kap_alert_q
         KAP_TRY(read_query(q, &s, err));
     s.rule_cache = kap_map_new();
     s.listing = kap_listing_new(api->topics);
-    if (q)
+    if (q && !select_by_id(&s))
         kap_listing_each(s.listing, select_if_matching, &s);
     *ret = s;
     return KAP_OK;
