@@ -211,6 +211,11 @@ static enum kap_status load_sequence_numbers(struct kap_alert_db *db, struct kap
                        load_last_marker, db, err);
 }
 
+static bool ignore_row(void *ctx, struct sqlite3_stmt *st)
+{
+    return true;
+}
+
 enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **ret, struct kap_error *err)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("alert.db") });
@@ -230,6 +235,8 @@ enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **re
      * because the other members would otherwise send only later changes, and not the rows that were lost. */
     if (kap_damage_count() != reports)
         kap_alert_db_drop_topic(a, KAP_STR(""));
+    /* Debian's SQLite would fill each freed page with zeros, and so write each batch of updates twice as often. */
+    (void)kap_db_read(kap_write_behind_db(db), "PRAGMA secure_delete=FAST", NULL, 0, ignore_row, NULL, NULL);
     const enum kap_status status = load_sequence_numbers(a, err);
     if (status != KAP_OK) {
         kap_alert_db_close(a);
