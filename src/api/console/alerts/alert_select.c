@@ -153,7 +153,7 @@ static void select_if_matching(void *ctx, const struct kap_listed_alert *a)
  * names of other alerts, so a command for one alert need not go through all. */
 static bool select_by_id(struct alert_selection *s)
 {
-    static const struct alert_selection empty;
+    static const struct alert_selection empty = { 0 };
     if (s->name.n)
         kap_listing_each_with_id(s->listing, s->api->topics, s->name, select_if_matching, s);
     return memcmp(s->counts, empty.counts, sizeof s->counts) != 0;
