@@ -19,6 +19,11 @@ def read_peak_mib(pid: int) -> float:
     return int(found[1]) / 1024
 
 
+def read_written_bytes(pid: int) -> int:
+    """Counts the pages that the process has dirtied, so its files must not be in a tmpfs."""
+    return int(Path(f'/proc/{pid}/io').read_text().split('\nwrite_bytes:')[1].split()[0])
+
+
 def reset_peak(pid: int) -> None:
     Path(f'/proc/{pid}/clear_refs').write_text('5')
 
