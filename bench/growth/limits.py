@@ -4,10 +4,11 @@ from collections.abc import Iterable
 from outage import Result
 
 FACTOR, MAX_RATIO = 10, 15
+MAX_ACTION_RATIO = 1.5  # for an action on one alert
 MAX_DELAY_S = 2
 MAX_IDLE_SHARE = .01  # of a core, for the control loop while alerts wait for their next escalation step
 # Smaller figures are mostly noise, and count as this large in a ratio.
-MIN_SECONDS, MIN_MIB = .02, 4
+MIN_SECONDS, MIN_ACTION_SECONDS, MIN_MIB = .02, .0005, 4
 
 
 def print_row(cells: Iterable[object]) -> None:
@@ -28,6 +29,17 @@ def compare_instructions(small: Result, large: Result) -> list[str]:
     return [f'the phase "{phase}" takes {ratio:.1f} times the instructions' for phase, ratio in ratios.items() if ratio > MAX_RATIO]
 
 
+def compare_actions(small: Result, large: Result) -> list[str]:
+    """Prints the processor time of each action on one alert, and returns the limits that are exceeded."""
+    ratios = {action: large.action_seconds[action] / max(less, MIN_ACTION_SECONDS) for action, less in small.action_seconds.items()}
+    if ratios:
+        print()
+        print_head('action', 'processor ms', 'at the larger size', 'ratio')
+    for action, ratio in ratios.items():
+        print_row([action, f'{small.action_seconds[action] * 1000:.2f}', f'{large.action_seconds[action] * 1000:.2f}', f'{ratio:.1f}'])
+    return [f'{action} takes {ratio:.1f} times the processor time' for action, ratio in ratios.items() if ratio > MAX_ACTION_RATIO]
+
+
 def compare_times(small: Result, large: Result, escalates: bool) -> list[str]:
     """Prints the processor time and the memory of each phase, and returns the limits that are exceeded."""
     findings = [f'the server was not ready in the phase "{phase}"' for phase in sorted(small.unready_phases | large.unready_phases)]
@@ -38,6 +50,7 @@ def compare_times(small: Result, large: Result, escalates: bool) -> list[str]:
         print_row([phase, f'{less.work:.2f}', f'{more.work:.2f}', f'{ratios["processor time"]:.1f}',
                    f'{less.mib:.0f}', f'{more.mib:.0f}', f'{ratios["memory"]:.1f}'])
         findings += [f'the phase "{phase}" takes {ratio:.1f} times the {what}' for what, ratio in ratios.items() if ratio > MAX_RATIO]
+    findings += compare_actions(small, large)
     print(f'\nAt the larger size, a new critical alert took up to {large.delay_s:.2f} s while others read, '
           f'and the idle control loop took {large.idle_share:.2%} of a core.')
     if large.delay_s > MAX_DELAY_S:

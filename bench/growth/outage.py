@@ -1,8 +1,10 @@
 """Plays one outage on a real server, phase by phase, and checks its notifications and lists."""
 import contextlib
 import dataclasses
+import functools
 import importlib
 import json
+import statistics
 import sys
 import threading
 import time
@@ -10,10 +12,12 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+import processes
 from meters import Cost, Meter, warm_free_memory
 from readers import PATIENCE_S, ChangeStream, fetch, list_reads, run_client, run_together
 from receiver import Notification, Receiver, WrongResult
 from sites import Site
+from store import EmptyStore
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / 'tests/e2e'))
 library: Any = importlib.import_module('cluster')  # It has no types.
@@ -28,6 +32,7 @@ LIST_CACHE_S, LIST_CACHE_S_PER_ALERT = 1.1, .00011
 IDLE_S = 10  # The server checks its health twice in this time.
 SILENT_S = 120  # If no notification arrives for this long, the missing ones count as lost.
 PROBE_GAP_S = .25
+SINGLE_ACTIONS, ACTION_GAP_S = 40, .04  # With this gap, no two actions share their work.
 
 
 @dataclasses.dataclass
@@ -36,6 +41,7 @@ class Result:
     unready_phases: set[str] = dataclasses.field(default_factory=set)
     delay_s: float = 0  # the longest time from a critical point to its notification while others read
     idle_share: float = 0  # the share of a core that the control loop takes while nothing changes
+    action_seconds: dict[str, float] = dataclasses.field(default_factory=dict)  # the processor time of one action, by its name
 
 
 @contextlib.contextmanager
@@ -63,8 +69,8 @@ def repeat_meanwhile(action: Callable[[], None]) -> Iterator[None]:
 
 
 class Outage:
-    def __init__(self, site: Site, cluster: Any, receiver: Receiver, meter: Meter) -> None:
-        self.site, self.receiver, self.meter = site, receiver, meter
+    def __init__(self, site: Site, cluster: Any, receiver: Receiver, store: EmptyStore, meter: Meter) -> None:
+        self.site, self.receiver, self.store, self.meter = site, receiver, store, meter
         self.folder: Path = cluster.folder
         self.server, self.new_member = cluster.members
         self.expected: set[Notification] = set()
@@ -101,11 +107,18 @@ class Outage:
         expected = [self.site.alerts - muted - self.acknowledged, self.acknowledged, muted] if is_open else [0, 0, 0]
         library.wait_equal(f'the unacknowledged, acknowledged and muted alerts of {server.hostname}', count_alerts, expected, SILENT_S)
 
+    def wait_for_rules(self) -> None:
+        """Waits until each Prometheus rule has been evaluated from now on, as the first evaluation belongs to a start."""
+        expressions = set(self.site.list_expressions())
+        self.store.queries.clear()
+        library.wait_for('all rules are evaluated', lambda: expressions <= self.store.queries, PATIENCE_S, every=1)
+
     def apply_definitions(self) -> None:
         self.site.write_files(self.folder / 'site', self.receiver.url)
         run_client(self.server, 'apply', self.folder / 'site')
         for silence in self.site.list_silences():
             self.post('/alerts/silences', silence)
+        self.write_and_wait(self.site.list_past_lines(int(time.time())), set())
 
     def raise_alerts(self) -> None:
         self.streams = [ChangeStream(self.server) for _ in range(self.site.consoles)]
@@ -137,6 +150,33 @@ class Outage:
             for _ in range(2):
                 run_together(list_reads(self.server, self.site.consoles))
 
+    def time_action(self, name: str, action: Callable[[int], object]) -> None:
+        """Records the median cost of a repeated action, less that of an equal pause. Periodic work thus does not count."""
+        def measure(run: Callable[[], object]) -> float:
+            before = processes.read_processor_seconds(self.server.process.pid)
+            run()
+            time.sleep(ACTION_GAP_S)
+            return processes.read_processor_seconds(self.server.process.pid) - before
+
+        costs, pauses = [], []
+        for number in range(SINGLE_ACTIONS):
+            began = time.monotonic()
+            costs.append(measure(functools.partial(action, number)))
+            pauses.append(measure(functools.partial(time.sleep, time.monotonic() - began - ACTION_GAP_S)))
+        self.result.action_seconds[name] = statistics.median(costs) - statistics.median(pauses)
+
+    def time_single_actions(self) -> None:
+        """The commands name alerts that acknowledge_alerts() has left out, and the last one takes the acknowledgement back."""
+        def raise_page(number: int) -> None:
+            self.write_and_wait([f'page,host=new{number} v=2\n'], {Notification('pager', f'new{number}', True)})
+
+        def run_command(words: str, number: int) -> None:
+            run_client(self.server, *words.split(), self.site.get_event_id(self.site.alerts // 4 + number))
+
+        self.time_action('a new page', raise_page)
+        for words in 'alert why', 'alert ack -by ann', 'alert unack':
+            self.time_action(f'`{words} ID`', functools.partial(run_command, words))
+
     def acknowledge_alerts(self) -> None:
         """Acknowledges a hundredth of the alerts one by one, and half of them in large requests. Then it adds a silence."""
         alerts = [{'topic': self.site.get_topic(host), 'id': self.site.get_event_id(host)}
@@ -154,6 +194,7 @@ class Outage:
             stream.check_and_close()
         self.meter.stop(self.server)
         self.start_server(self.server)
+        self.wait_for_rules()
 
     def add_member(self) -> None:
         self.start_server(self.new_member)
@@ -163,6 +204,7 @@ class Outage:
         path = f'/alerts/events/{self.site.get_topic(host)}/{self.site.get_event_id(host)}'
         library.wait_for('the new member has the alerts and their acknowledgements',
                          lambda: self.new_member.get(path)['state'] == 'taken' and self.is_ready(self.new_member), PATIENCE_S, every=1)
+        self.wait_for_rules()
 
     def recover(self) -> None:
         self.write_and_wait(self.site.list_host_lines(0), self.site.list_notifications(False))
@@ -196,6 +238,9 @@ class Outage:
             self.play_phase('idle', self.stay_idle)
         self.play_phase('acknowledge', self.acknowledge_alerts, lambda: self.check_list(self.server))
         self.play_phase('read', self.read_lists, self.measure_delay if self.meter.is_real_time else None)
+        if self.site.times_single_actions:
+            self.time_single_actions()
+            self.meter.end_phase()
         self.play_phase('restart', self.restart_server, lambda: self.check_list(self.server))
         if self.meter.is_real_time:  # Under callgrind on a busy machine, the members would take each other for dead.
             self.play_phase('add member', self.add_member, lambda: self.check_list(self.new_member))
@@ -204,10 +249,12 @@ class Outage:
 
 
 def play_outage(build: Path, site: Site, meter: Meter) -> Result:
+    store = EmptyStore()
     config = RARE_CHECKPOINTS + ('' if site.is_combined else SINGLE_MESSAGES)
-    with contextlib.closing(Receiver()) as receiver, library.Cluster(build, ('first', 'second'), config) as cluster:
+    config += f'[[prometheus]]\nurls = ["{store.url}"]\n' if site.prometheus_rules else ''
+    with contextlib.closing(store), contextlib.closing(Receiver()) as receiver, library.Cluster(build, ('first', 'second'), config) as cluster:
         cluster.ends_by_kill = True
         try:
-            return Outage(site, cluster, receiver, meter).play()
+            return Outage(site, cluster, receiver, store, meter).play()
         except (library.Failed, OSError) as error:
             raise WrongResult(str(error)) from error

@@ -15,6 +15,8 @@ RULE = '''dbrp "machine"."autogen"
 stream|from().measurement('{name}').groupBy(*)
     |alert().id('{{{{ .TaskName }}}}:{{{{ .Tags.host }}}}').crit(lambda: "v" > 1).stateChangesOnly().topic('{topic}')
 '''
+GROUP_RULES = 10  # of each group of Prometheus rules
+PAST_HOSTS, PAST_GAP_S = 300, 147  # The past has one warning in this time, so that it has no quiet hour.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -33,6 +35,9 @@ class Site:
     silences: int = 0
     recurring_silences: int = 0
     consoles: int = 1
+    prometheus_rules: int = 0  # They find no alerts.
+    past_incidents: int = 0
+    times_single_actions: bool = False  # A new page, and a command for one alert, must cost about the same at both sizes.
 
     def count_services(self) -> int:
         return max(self.handlers, self.inhibitions)
@@ -73,6 +78,21 @@ class Site:
     def list_switch_lines(self, value: int) -> list[str]:
         return [f'switch,host=switch{rack},rack=r{rack} v={value}\n' for rack in self.list_failed_racks()]
 
+    def list_past_lines(self, now_s: int) -> list[str]:
+        return [f'page,host=past{i % PAST_HOSTS} v={value} {(now_s - PAST_GAP_S * i + after_s) * 10 ** 9}\n'
+                for i in range(self.past_incidents, 0, -1) for value, after_s in ((1, 0), (0, 30))]
+
+    def list_expressions(self) -> list[str]:
+        return [f'metric{i} > 1' for i in range(self.prometheus_rules)]
+
+    def list_paging_files(self, url: str) -> Iterator[tuple[str, object]]:
+        """The task "page" pages a person for a critical alert. Its warnings make the past incidents."""
+        yield 'tasks/page.tick', RULE.format(name='page', topic='page').replace('.crit(', '.warn(lambda: "v" > 0).crit(')
+        yield 'people/pager.json', {'contacts': [{'kind': 'post', 'options': {'url': url + 'pager'}}]}
+        yield 'schedules/page.json', {'rotations': [{'people': ['pager'], 'change': 'mon 09:00', 'from': '2020-01-06'}],
+                                      'steps': [{'notify': 'on-call'}, {'notify': 'everybody', 'after': '12h'}]}
+        yield 'handlers/page.json', {'topic': 'page', 'id': 'page', 'kind': 'oncall', 'match': 'level=critical', 'options': {'schedule': 'page'}}
+
     def list_silences(self) -> Iterator[dict[str, object]]:
         """Yields the silences that are added through the API. Every other one has a regular expression."""
         for i in range(self.silences):
@@ -97,6 +117,11 @@ class Site:
         for name in 'probe', 'switch':
             yield f'tasks/{name}.tick', RULE.format(name=name, topic=name)
             yield f'handlers/{name}.json', {'topic': name, 'id': name, 'kind': 'post', 'options': {'url': url + name}}
+        if self.times_single_actions:
+            yield from self.list_paging_files(url)
+        rules = [{'alert': f'Rule{i}', 'expr': expression} for i, expression in enumerate(self.list_expressions())]
+        for first in range(0, len(rules), GROUP_RULES):
+            yield f'rules/r{first}.yml', {'groups': [{'name': f'g{first}', 'rules': rules[first:first + GROUP_RULES]}]}
         for i in range(self.tasks):
             yield f'tasks/m{i}.tick', RULE.format(name=f'm{i}', topic=self.get_topic(i))
         for topic in map(self.get_topic, range(self.topics)):
@@ -130,7 +155,7 @@ class Dimension:
 
 DIMENSIONS = {
     'tasks': Dimension(500, lambda n: Site(alerts=5000, tasks=n)),
-    'alerts': Dimension(5000, lambda n: Site(alerts=n)),
+    'alerts': Dimension(5000, lambda n: Site(alerts=n, times_single_actions=True)),
     'escalating-alerts': Dimension(5000, lambda n: Site(alerts=n, people=2, people_in_schedule=2)),
     'grouped-alerts': Dimension(5000, lambda n: Site(alerts=n, grouped_topics=1)),
     'inhibited-alerts': Dimension(5000, lambda n: Site(alerts=n, inhibitions=1)),
@@ -149,6 +174,8 @@ DIMENSIONS = {
     'alerts-and-silences': Dimension(3500, lambda n: Site(alerts=n, silences=n // 20)),
     'groups-and-tasks': Dimension(3500, lambda n: Site(alerts=n, tasks=n // 10, grouped_topics=1)),
     'escalations-and-tasks': Dimension(3500, lambda n: Site(alerts=n, tasks=n // 10, people=2, people_in_schedule=2)),
+    'large-site': Dimension(5000, lambda n: Site(alerts=n, prometheus_rules=n * 3 // 50, grouped_topics=1, past_incidents=n // 3,
+                                                 times_single_actions=True)),
 }
 
 # The short form, on counted instructions. To save time, each site grows in several dimensions whose costs must only add up.
