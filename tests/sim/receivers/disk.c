@@ -16,7 +16,8 @@ struct stored_event {
 
 struct stored_state {
     struct kap_str topic, id, blob;
-    uint64_t stamp;
+    uint64_t stamp, shape;
+    struct kap_str update;
 };
 
 struct kap_alert_db {
@@ -76,7 +77,10 @@ enum kap_status kap_alert_db_load(struct kap_alert_db *db, const struct kap_aler
     }
     for (size_t i = 0; i < db->nstates; i++) {
         const struct stored_state s = db->states[i];
-        loader->state(loader->ctx, s.topic, s.id, s.stamp, s.blob);
+        KAP_AUTO_BUF struct kap_buf updated = { 0 };
+        const bool is_updated = s.update.n && loader->apply_update(s.blob, s.update, &updated);
+        assert(is_updated == (s.update.n > 0));
+        loader->state(loader->ctx, s.topic, s.id, s.stamp, is_updated ? kap_buf_str(&updated) : s.blob);
     }
     return KAP_OK;
 }
@@ -161,6 +165,22 @@ void kap_alert_db_put_state(struct kap_alert_db *db, struct kap_str topic, struc
         db->states[i] = db->states[i - 1];
     db->states[i] = (struct stored_state){ kap_arena_str(db->arena, topic), kap_arena_str(db->arena, id),
                                            kap_arena_str(db->arena, blob), stamp };
+}
+
+void kap_alert_db_update_state(struct kap_alert_db *db, const struct kap_state_version *v, uint64_t shape,
+                               struct kap_str update)
+{
+    size_t i = 0;
+    while (i < db->nstates && compare_state(&db->states[i], v->topic, v->id) < 0)
+        i++;
+    if (!db->is_mounted)
+        return;
+    if (i == db->nstates || compare_state(&db->states[i], v->topic, v->id) != 0 || db->states[i].shape != shape)
+        kap_alert_db_put_state(db, v->topic, v->id, v->stamp, v->blob);
+    else
+        db->states[i].update = kap_arena_str(db->arena, update);
+    db->states[i].stamp = v->stamp;
+    db->states[i].shape = shape;
 }
 
 /* --- The rest --- */
