@@ -3,6 +3,7 @@ sources += files(
     'backup_alerts.c',
     'backup_audit.c',
     'backup_history.c',
+    'blob_compression.c',
     'catalog_db.c',
     'damage.c',
     'db.c',
@@ -17,6 +18,7 @@ sources += files(
     'seglog.c',
     'segment.c',
     'stall.c',
+    'state_updates.c',
     'sync.c',
     'write_behind.c',
 )
