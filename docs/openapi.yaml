@@ -2036,7 +2036,7 @@ paths:
       - {name: topic, in: query, schema: {type: string}, description: A pattern.}
       - {name: fold, in: query, schema: {type: string}, description: 'true: related alerts are one row. incident:
           each incident is one row. The key of such a row or the ID of an incident: only what is in it.'}
-      - {name: name, in: query, schema: {type: string}, description: 'Only the alerts with this ID, TOPIC/ID or name.'}
+      - {name: name, in: query, schema: {type: string}, description: 'Only the alerts with this ID, or else TOPIC/ID or name.'}
       - {name: incident, in: query, schema: {type: string}, description: 'Only the alerts of this incident, with any fold.'}
       - {name: offset, in: query, schema: {type: integer, default: 0}}
       - {name: limit, in: query, schema: {type: integer, default: 50, maximum: 25000}}
