@@ -340,6 +340,22 @@ TEST(an_old_message_does_not_leave_a_group_resolved_after_a_merge)
     play_seed(7253, (struct site_options){ 0 });
 }
 
+/* The sides of a partition have acknowledged or replaced one incident, its resolve is refused, or its alert is brief. */
+TEST(an_incident_pages_exactly_while_it_has_an_unacknowledged_alert)
+{
+    static const uint64_t seeds[] = { 1000598, 1001906, 1003429, 1004379, 1005156, 1005207, 1005370, 1006903, 1009711 };
+    for (size_t i = 0; i < KAP_COUNT(seeds); i++)
+        play_seed(seeds[i], (struct site_options){ 0 });
+}
+
+/* The leader or the other side is killed during an attempt, a refuted alert has arrived, or an old message is late. */
+TEST(what_may_have_arrived_is_corrected)
+{
+    static const uint64_t seeds[] = { 1000458, 1002357, 1004286, 1005530, 1005674, 1008392 };
+    for (size_t i = 0; i < KAP_COUNT(seeds); i++)
+        play_seed(seeds[i], (struct site_options){ 0 });
+}
+
 int main(int argc, char **argv)
 {
     if (argc > 1)

@@ -282,8 +282,8 @@ static void end_acknowledgement(struct kap_reconcile *v, struct kap_nflog_entry 
 void kap_acknowledgement_prepare(struct kap_reconcile *v)
 {
     for (const struct kap_nflog_entry *r = v->alert->nflog; r && r < v->alert->nflog + v->alert->nflog_count; r++) {
-        if (!is_in_doubt(r) || !r->destination.options || kap_nflog_is_grouped(v->alert, r) ||
-            !kap_nflog_has_incidents(v->ts, r, NULL))
+        if (!is_in_doubt(r) || r->result == KAP_RESULT_REFUSED || v->alert->is_ended || !r->destination.options ||
+            kap_nflog_is_grouped(v->alert, r) || !kap_nflog_has_incidents(v->ts, r, NULL))
             continue;
         const struct incident in = find_incident(v->ts, v->alert, r);
         spread_doubt(v->ts, &in, v->effects);
@@ -321,17 +321,19 @@ void kap_incident_note_result(struct kap_topics *ts, struct kap_active_alert *o,
     const bool is_acknowledgement = n->tag == KAP_TAG_ACKNOWLEDGEMENT, is_success = n->result == KAP_RESULT_SENT;
     const struct incident in = find_incident(ts, o, r);
     for (const struct kap_group_member *m = in.v; m < in.v + in.n; m++) {
-        if (m->entry == r || m->alert->level == KAP_LEVEL_OK || !kap_nflog_is_open(m->entry))
+        const bool is_open = m->alert->level != KAP_LEVEL_OK && kap_nflog_is_open(m->entry);
+        if (m->entry == r)
             continue;
         kap_row_set_timer(ts, m->alert, 0);
         if (n->result == KAP_RESULT_REFUSED ||
             !(kap_rows_are_parts(o, m->alert) || kap_nflog_has_incidents(ts, r, NULL)))
             continue;
-        if (is_acknowledgement && is_success != (m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED))
+        if (is_open && is_acknowledgement && is_success != (m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED))
             kap_nflog_doubt_acknowledgement(m->entry);
         if (!is_acknowledgement && is_success && r->incident == KAP_INCIDENT_PAGING)
             kap_nflog_note_new_incident(m->entry);
-        if (!is_acknowledgement && is_success && n->level == KAP_LEVEL_OK && !kap_rows_are_mirrors(ts, o, m->alert))
+        if (is_open && !is_acknowledgement && is_success && n->level == KAP_LEVEL_OK &&
+            !kap_rows_are_mirrors(ts, o, m->alert))
             kap_nflog_make_due_again(m->entry);
         kap_row_note_change(ts, m->alert);
     }

@@ -165,7 +165,7 @@ static const struct kap_nflog_entry *find_page_of_other_row(const struct kap_rec
 static bool covers_turn(const struct kap_reconcile *v, const struct kap_nflog_entry *page, struct kap_turn turn)
 {
     return page->queued_ns >= turn.start_ns - KAP_RECENT_PAGE_NS && !kap_nflog_is_uncertain(page) &&
-           (kap_nflog_get_level(page) >= v->alert->level || page->nunanswered);
+           (kap_nflog_get_handled_level(page) >= v->alert->level || page->nunanswered);
 }
 
 /* Returns the reach of another row's page that stands for this row's own. */
@@ -203,7 +203,7 @@ static enum kap_reach notify_contact(struct kap_reconcile *v, struct kap_handler
         if (r->queued_ns < turn.since_ns || !kap_handler_makes_calls(h))
             kap_nflog_forget_unanswered(r);
         kap_due_send(v, r, h);
-        if (wanted.is_new && get_intrusion(h) == PAGING_SERVICE)
+        if (wanted.sends_anyway && get_intrusion(h) == PAGING_SERVICE)
             kap_incident_prepare_page(v, r);
     }
     kap_reconcile_again(v, get_repetition_time(r, h, turn));

@@ -5,7 +5,7 @@
  * The leader chooses one stand-in for each problem, and a further one only if that fails. The row records the choice,
  * so it outlasts a change of the leader or of the handlers:
  * - A handler becomes a pinned entry "TOPIC:HANDLER" of the notification log. Since the row's topic has no such
- *   handler, it is a former destination, to which every member can deliver, and which gets the recovery by rule 1 of
+ *   handler, it is a former destination, to which every member can deliver, and which gets the recovery by the rules of
  *   due_notifications.h. A handler that is defined later with the same address takes the entry over.
  * - A schedule becomes an escalation of the row.
  *

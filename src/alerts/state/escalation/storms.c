@@ -44,8 +44,8 @@ const struct kap_nflog_entry *kap_storm_find_page(const struct kap_reconcile *v,
         return NULL;
     for (size_t at = 0; (holder = kap_table_match(&v->ts->table.by_storm, v->storm.key, &at));) {
         r = holder->storm_key == v->storm.key ? kap_nflog_find(holder, h->name, h->destination.address) : NULL;
-        if (r && kap_nflog_is_open(r) && kap_nflog_get_level(r) >= v->alert->level && r->result != KAP_RESULT_REFUSED &&
-            !kap_no_data_is_new_problem(v->alert, holder) &&
+        if (r && kap_nflog_is_open(r) && kap_nflog_get_handled_level(r) >= v->alert->level &&
+            r->result != KAP_RESULT_REFUSED && !kap_no_data_is_new_problem(v->alert, holder) &&
             (holder->level != KAP_LEVEL_OK || !is_past_first_round(v->alert)))
             return r;
     }

@@ -131,7 +131,7 @@ static void assign_role(struct flush *f, size_t i)
     const struct kap_group_member *m = &f->g->members[i];
     struct kap_reconcile v = { .ts = f->g->ts, .alert = m->alert, .now_ns = f->g->now_ns };
     const enum role role = m->alert->level != KAP_LEVEL_OK ? find_open_role(f, &v) : find_ended_role(f, &v, m->entry);
-    const enum kap_level level = m->alert->level, sent = kap_nflog_get_level(m->entry);
+    const enum kap_level level = m->alert->level, sent = kap_nflog_get_handled_level(m->entry);
     if (role == FIRING && !f->may_repeat)
         f->may_repeat = !kap_evaluations_have_expired(v.ts, m->alert, kap_reconcile_get_representative(&v));
     kap_reconcile_done(&v);

@@ -56,12 +56,12 @@ static void encode_nflog_entry(const struct kap_active_alert *alert, const struc
                                struct kap_buf *out)
 {
     struct bits b = { 0 };
-    add_bits(&b, kap_nflog_get_level(entry), 2);
+    add_bits(&b, kap_nflog_get_handled_level(entry), 2);
     add_bits(&b, entry->confirmed_level, 2);
     add_bits(&b, entry->result, 3);
     add_bits(&b, entry->listed_result, 3);
     add_bits(&b, kap_nflog_is_open(entry), 1);
-    add_bits(&b, kap_nflog_get_level(entry) != alert->level || (!entry->is_skipped && !entry->queued_ns), 1);
+    add_bits(&b, kap_nflog_get_handled_level(entry) != alert->level || (!entry->is_skipped && !entry->queued_ns), 1);
     add_bits(&b, kap_nflog_is_uncertain(entry), 1);
     add_bits(&b, entry->cause != KAP_CAUSE_NEW_EVENT, 1);
     add_bits(&b, entry->cause == KAP_CAUSE_FORMER_DESTINATION, 1);

@@ -56,9 +56,8 @@ static bool misreports_row(struct kap_new_event *e, struct kap_handler *h)
 static bool is_news(const struct kap_new_event *e, const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     return e->row.event->level != KAP_LEVEL_OK ||
-           (!kap_handler_is_pinned(h) &&
-            (r->is_skipped || (r->requested_level == KAP_LEVEL_OK && r->result != KAP_RESULT_REFUSED &&
-                               r->queued_ns >= e->row.alert->timestamps.began_ns)));
+           (!kap_handler_is_pinned(h) && (r->is_skipped || (r->requested_level == KAP_LEVEL_OK &&
+                                                            r->queued_ns >= e->row.alert->timestamps.began_ns)));
 }
 
 /* Takes the three steps for the event, and records the decision. */

@@ -1,5 +1,6 @@
 /* The three steps of due_notifications.h: what a destination should have, whether it lacks that, and the next request.
- * `v` is the row with the present time, `r` the destination's entry in the notification log, and `h` its handler. */
+ * `v` is the row with the present time, `r` the destination's entry in the notification log, and `h` its handler.
+ * The steps concern the new event `v->event` if there is one, and otherwise the row's present state. */
 #include "alerts/state/table/due_notifications.h"
 
 #include "alerts/notify/destination.h"
@@ -11,7 +12,7 @@
 
 /* --- Step 1: what a destination should have --- */
 
-/* Returns whether the handler would get a recovery from the source that keeps the row open. */
+/* Returns whether the handler's `match` accepts the source that keeps the row open, at any level. */
 static bool matches_open_source(struct kap_reconcile *v, struct kap_handler *h)
 {
     struct kap_event open = kap_event_borrow(kap_reconcile_get_representative(v));
@@ -64,20 +65,25 @@ static int64_t get_reminder_pause(struct kap_reconcile *v, const struct kap_nflo
 
 /* --- Step 2: whether it lacks that --- */
 
-bool kap_due_is_refused(const struct kap_nflog_entry *r, const struct kap_handler *h)
+bool kap_due_is_refusal_final(const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     return r->result == KAP_RESULT_REFUSED &&
            (!h || (kap_due_get_handler_version(h) == r->handler_version && h->replaces_ns <= r->queued_ns &&
                    kap_service_get_retry_time(h->type) <= r->queued_ns));
 }
 
+static bool is_wanted(struct kap_wanted wanted, enum kap_level level)
+{
+    return wanted.levels >> level & 1;
+}
+
 bool kap_due_lacks(const struct kap_nflog_entry *r, const struct kap_handler *h, struct kap_wanted wanted)
 {
-    if (wanted.is_new)
+    if (wanted.sends_anyway)
         return true;
-    if (r->result == KAP_RESULT_REFUSED && wanted.levels >> r->requested_level & 1)
-        return !kap_due_is_refused(r, h);
-    return kap_nflog_is_uncertain(r) || !(wanted.levels >> kap_nflog_get_level(r) & 1);
+    if (r->result == KAP_RESULT_REFUSED && is_wanted(wanted, r->requested_level))
+        return !kap_due_is_refusal_final(r, h);
+    return kap_nflog_is_uncertain(r) || !is_wanted(wanted, kap_nflog_get_handled_level(r));
 }
 
 /* --- Step 3: the next request --- */
@@ -109,16 +115,16 @@ static enum kap_level get_previous_level(const struct kap_reconcile *v, const st
     if (v->event)
         return v->alert->level != KAP_LEVEL_OK || kap_handler_gets_every_event(h) ? v->event->level_before
                                                                                   : v->alert->previous;
-    if (kap_nflog_get_level(r) != level)
-        return kap_nflog_get_level(r);
+    if (kap_nflog_get_handled_level(r) != level)
+        return kap_nflog_get_handled_level(r);
     return level == KAP_LEVEL_OK ? v->alert->previous : KAP_LEVEL_OK;
 }
 
-/* The open alert of a stopped task waits until the task runs again. */
+/* An open alert also waits while its task is stopped, or its handler is disabled. */
 static bool is_held_back(struct kap_reconcile *v, const struct kap_handler *h, enum kap_level level)
 {
     return kap_due_is_muted(h, kap_reconcile_get_mutes(v)) || !kap_due_check_hours(v, h) ||
-           (level != KAP_LEVEL_OK && !v->event && kap_rule_is_stopped(v->ts, v->alert->rule));
+           (level != KAP_LEVEL_OK && !v->event && (h->disabled || kap_rule_is_stopped(v->ts, v->alert->rule)));
 }
 
 /* Returns whether the handler's `match` or the rule's noRecoveries() keep the level from the destination. With
@@ -127,7 +133,7 @@ static bool is_excluded(struct kap_reconcile *v, const struct kap_nflog_entry *r
                         enum kap_level level)
 {
     const struct kap_event *ev = get_event_to_send(v, h);
-    if (ev->is_quiet && !ev->recoverable)
+    if (!v->event && level == KAP_LEVEL_OK && !ev->recoverable && ev->task.n)
         return true;
     if (!h || kap_is_contact(h->id) || kap_due_matches(v, h, get_previous_level(v, r, h, level)))
         return false;
@@ -141,13 +147,17 @@ enum kap_request kap_due_derive_request(struct kap_reconcile *v, const struct ka
     if (!kap_due_lacks(r, h, wanted))
         return KAP_REQUEST_NONE;
     const enum kap_level level = get_level_to_send(v, h);
-    const bool closes_incident = level == KAP_LEVEL_OK && (!h || kap_handler_is_pinned(h));
-    if (closes_incident ? kap_recovery_must_wait(v, r, h) : is_held_back(v, h, level))
+    if (level == KAP_LEVEL_OK && (!h || kap_handler_is_pinned(h))) {
+        if (kap_recovery_must_wait(v, r, h))
+            return KAP_REQUEST_WAIT;
+        return kap_recovery_is_needless(v, r, h) || is_excluded(v, r, h, level) ? KAP_REQUEST_SKIP : KAP_REQUEST_SEND;
+    }
+    if (is_held_back(v, h, level))
         return KAP_REQUEST_WAIT;
-    if (closes_incident ? kap_recovery_is_needless(v, r, h) : !kap_due_is_candidate(v->ts, h, get_event_to_send(v, h)))
+    if (!kap_due_is_candidate(v->ts, h, get_event_to_send(v, h)))
         return KAP_REQUEST_SKIP;
     /* The destination may still have the level from before one that it has skipped. */
-    const bool has_level = !wanted.is_new && r->is_skipped && !r->is_due_again && kap_nflog_is_open(r) &&
+    const bool has_level = !wanted.sends_anyway && r->is_skipped && !r->is_due_again && kap_nflog_is_open(r) &&
                            kap_nflog_get_expected_level(r) == level;
     return has_level || is_excluded(v, r, h, level) ? KAP_REQUEST_SKIP : KAP_REQUEST_SEND;
 }
@@ -159,9 +169,9 @@ void kap_due_update_destination(struct kap_reconcile *v, struct kap_nflog_entry 
     const enum kap_level level = get_level_to_send(v, h);
     const int64_t pause_ns = get_reminder_pause(v, r, h, level);
     struct kap_wanted wanted = { 1U << level, pause_ns && r->queued_ns && v->now_ns - r->queued_ns >= pause_ns };
-    if (wanted.is_new && level != KAP_LEVEL_OK &&
+    if (wanted.sends_anyway && level != KAP_LEVEL_OK &&
         kap_evaluations_have_expired(v->ts, v->alert, kap_reconcile_get_latest(v))) {
-        wanted.is_new = false;
+        wanted.sends_anyway = false;
         kap_reconcile_again(v, v->now_ns + KAP_MIN(pause_ns, 10 * KAP_S));
     }
     const enum kap_request request = kap_due_derive_request(v, r, h, wanted);
@@ -169,7 +179,7 @@ void kap_due_update_destination(struct kap_reconcile *v, struct kap_nflog_entry 
         kap_due_send(v, r, h);
     else if (request == KAP_REQUEST_SKIP)
         kap_nflog_note_skipped(r, level);
-    if (pause_ns && r->is_skipped && request != KAP_REQUEST_WAIT && (wanted.is_new || !r->queued_ns))
+    if (pause_ns && r->is_skipped && request != KAP_REQUEST_WAIT && (wanted.sends_anyway || !r->queued_ns))
         r->queued_ns = v->now_ns; /* The `match` is tried again when the next reminder is due. */
     if (pause_ns && r->queued_ns + pause_ns > v->now_ns)
         kap_reconcile_again(v, r->queued_ns + pause_ns);
@@ -204,7 +214,7 @@ static bool is_repetition(const struct kap_active_alert *o, const struct kap_nfl
         if (other != r && other->handler == r->handler && other->requested_level == level &&
             kap_nflog_is_pending(other) && other->cause != KAP_CAUSE_FORMER_DESTINATION)
             return true;
-    return kap_nflog_is_open(r) && kap_nflog_get_level(r) == level;
+    return kap_nflog_is_open(r) && kap_nflog_get_handled_level(r) == level;
 }
 
 /* A first notification keeps the event's Idempotency-Key, which is the same on both sides of a partition. A repetition

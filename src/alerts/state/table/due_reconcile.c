@@ -27,7 +27,7 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
     if (pass->nadded > nadded && kap_handler_gets_every_event(h))
         kap_nflog_note_skipped(r, level);
     /* A restart forgets that the handler was replaced, after which the refusal of its request must not be final. */
-    if (r->result == KAP_RESULT_REFUSED ? !kap_due_is_refused(r, h)
+    if (r->result == KAP_RESULT_REFUSED ? !kap_due_is_refusal_final(r, h)
                                         : kap_nflog_is_pending(r) && h->replaces_ns > r->queued_ns)
         r->handler_version = 0;
     kap_due_update_destination(v, r, h);
@@ -54,6 +54,14 @@ void kap_due_detect_lost_requests(struct kap_reconcile *v)
     }
 }
 
+/* Returns whether the entry is an orphan that has missed a level. One with a pending request stays, or the result would
+ * count for the handler's new address. */
+static bool is_obsolete(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
+{
+    return (o->level == KAP_LEVEL_OK || kap_nflog_get_handled_level(r) != o->state->level) &&
+           !kap_nflog_is_pending(r) && kap_nflog_is_orphan(o, r);
+}
+
 void kap_due_reconcile(struct kap_reconcile *v)
 {
     struct kap_active_alert *o = v->alert;
@@ -62,13 +70,13 @@ void kap_due_reconcile(struct kap_reconcile *v)
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
         reconcile_handler(v, &pass, h);
     kap_groups_reconcile_row(v);
-    /* Once the row has ended, pinned destinations get their recoveries, and other orphans are removed. */
-    for (size_t i = o->nflog_count; i-- > 0 && o->level == KAP_LEVEL_OK;) {
+    /* Pinned destinations get the recovery of an ended row. */
+    for (size_t i = o->nflog_count; i-- > 0;) {
         struct kap_nflog_entry *r = &o->nflog[i];
         const bool pinned = r->destination.options || kap_is_contact(kap_sym_str(r->handler));
-        if (pinned && !kap_nflog_has_level(r, KAP_LEVEL_OK) && !kap_nflog_is_grouped(o, r))
+        if (pinned && o->level == KAP_LEVEL_OK && !kap_nflog_has_level(r, KAP_LEVEL_OK) && !kap_nflog_is_grouped(o, r))
             kap_due_reconcile_recovery(v, r);
-        else if (!pinned && kap_nflog_is_orphan(o, r))
+        else if (!pinned && is_obsolete(o, r))
             kap_nflog_remove(o, r);
     }
     /* The handlers are up to date now, so the next event gets this level as its previous one. */

@@ -48,7 +48,7 @@ bool kap_nflog_is_of_contact(const struct kap_nflog_entry *entry, uint64_t key)
 /* An acknowledgement applies to one level only. */
 static void prepare_level(struct kap_nflog_entry *entry, enum kap_level level)
 {
-    if (entry->incident == KAP_INCIDENT_ACKNOWLEDGED && kap_nflog_get_level(entry) != level)
+    if (entry->incident == KAP_INCIDENT_ACKNOWLEDGED && kap_nflog_get_handled_level(entry) != level)
         entry->incident = KAP_INCIDENT_STALE;
     entry->is_skipped = entry->is_due_again = false;
 }

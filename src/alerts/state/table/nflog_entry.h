@@ -40,7 +40,7 @@ struct kap_nflog_entry {
     int64_t listed_result_ns;
 
     /* --- The latest request --- */
-    /* Wall-clock time at which it was queued, or 0. */
+    /* Wall-clock time at which it was queued, or at which its latest reminder was skipped. It is 0 without either. */
     int64_t queued_ns;
     /* The hash by which its result is recognized (kap_notification_tag()), and one of the handler's options. */
     uint32_t tag, handler_version;
@@ -108,7 +108,7 @@ static inline enum kap_level kap_nflog_get_expected_level(const struct kap_nflog
 }
 
 /* Returns the level that the entry has last dealt with, by a request or by skipping it. */
-static inline enum kap_level kap_nflog_get_level(const struct kap_nflog_entry *entry)
+static inline enum kap_level kap_nflog_get_handled_level(const struct kap_nflog_entry *entry)
 {
     return entry->is_skipped ? entry->skipped_level : kap_nflog_get_expected_level(entry);
 }
@@ -116,7 +116,7 @@ static inline enum kap_level kap_nflog_get_level(const struct kap_nflog_entry *e
 /* Returns whether the destination has the alert or is being sent it, and is owed its recovery. */
 static inline bool kap_nflog_is_open(const struct kap_nflog_entry *entry)
 {
-    return kap_nflog_get_expected_level(entry) != KAP_LEVEL_OK && kap_nflog_get_level(entry) != KAP_LEVEL_OK;
+    return kap_nflog_get_expected_level(entry) != KAP_LEVEL_OK && kap_nflog_get_handled_level(entry) != KAP_LEVEL_OK;
 }
 
 /* Returns whether the destination needs a request, whichever level the row has. */
@@ -134,7 +134,7 @@ static inline bool kap_nflog_may_be_open(const struct kap_nflog_entry *entry)
 /* Returns whether the destination needs nothing while the row has this level. */
 static inline bool kap_nflog_has_level(const struct kap_nflog_entry *entry, enum kap_level level)
 {
-    return kap_nflog_get_level(entry) == level && !kap_nflog_is_uncertain(entry);
+    return kap_nflog_get_handled_level(entry) == level && !kap_nflog_is_uncertain(entry);
 }
 
 struct kap_incident_key kap_nflog_get_key(const struct kap_nflog_entry *entry);

@@ -63,7 +63,7 @@ static const struct kap_nflog_entry *find_shared_entry(const struct kap_active_a
 {
     for (const struct kap_nflog_entry *r = o->nflog; to.options && r < o->nflog + o->nflog_count; r++)
         if (r->destination.address == to.address && r->result == KAP_RESULT_SENT && kap_nflog_is_open(r) &&
-            kap_nflog_get_level(r) == o->level &&
+            kap_nflog_get_handled_level(r) == o->level &&
             kap_destinations_have_same_api_key(r->destination.options, to.options))
             return r;
     return NULL;

@@ -195,7 +195,7 @@ static unsigned find_evidence(struct kap_topics *ts, struct kap_row_name row, st
             const struct kap_nflog_entry *r = &other->nflog[i];
             if (!kap_str_eq(kap_sym_str(r->handler), contact) && !kap_nflog_is_of_contact(r, key))
                 continue;
-            if (kap_nflog_was_in_message(r, made_ns) && kap_nflog_get_level(r) >= other->level)
+            if (kap_nflog_was_in_message(r, made_ns) && kap_nflog_get_handled_level(r) >= other->level)
                 ret |= kap_nflog_is_pending(r) ? WAS_QUEUED_BEFORE : WAS_IN_MESSAGE;
             if (r->confirmed_level != KAP_LEVEL_OK || r->is_unanswered)
                 ret |= WAS_IN_ANY_MESSAGE;

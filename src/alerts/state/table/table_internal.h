@@ -196,7 +196,7 @@ struct kap_wanted {
     /* Bits (1 << level) of the levels of which any will do. */
     unsigned levels;
     /* It has to be notified even if it has such a level, as for a reminder or its turn in an escalation. */
-    bool is_new;
+    bool sends_anyway;
 };
 
 /* The next request for a destination. It needs none, has to wait, is not to be sent the level, or is sent it now. */
@@ -254,7 +254,7 @@ bool kap_due_has_destination(struct kap_reconcile *v, const struct kap_handler *
 bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_level previous);
 /* Returns whether the endpoint refused the entry's latest notification, and the handler was not changed since. `h` is
  * NULL if the handler no longer exists. */
-bool kap_due_is_refused(const struct kap_nflog_entry *r, const struct kap_handler *h);
+bool kap_due_is_refusal_final(const struct kap_nflog_entry *r, const struct kap_handler *h);
 /* Returns a hash of the handler's definition and of its service's configuration, or 0 if `h` is NULL. */
 uint32_t kap_due_get_handler_version(const struct kap_handler *h);
 /* Returns whether the destination lacks what it should have. A level that it has refused does not count, until the

@@ -79,7 +79,7 @@ static enum kap_unsent_reason find_unsent_reason(const struct query *v, const st
         return explain_passing_on(h, mismatch);
     if (!kap_handler_is_in_hours(h, v->wall_ns))
         return KAP_UNSENT_HOURS;
-    if (r && kap_due_is_refused(r, h))
+    if (r && kap_due_is_refusal_final(r, h))
         return KAP_UNSENT_REFUSED;
     if (kap_topic_explain_mismatch(v->topic, h, match, v->ev, mismatch))
         return KAP_UNSENT_MATCH;

@@ -1,4 +1,4 @@
-/* What handlers are owed: examples for each rule of alerts/state/table/due_notifications.h, and for inhibition. */
+/* What handlers are owed: examples for the steps of alerts/state/table/due_notifications.h, and for inhibition. */
 #include "driver.h"
 
 #include "alerts/state/lifecycle/evaluations.h"
@@ -6,7 +6,7 @@
 #define SILENCE "{id: s, topic: t, duration: 5m}"
 #define DAYTIME ", hours: ['mon-sun 08:00-18:00'], zone: UTC" /* the clock begins at 01:00 */
 
-/* --- 1: the end at pinned destinations --- */
+/* --- The end at pinned destinations --- */
 
 WORLD_TEST(a_pager_gets_the_end_during_a_silence_and_a_chat_after_it)
 {
@@ -409,7 +409,59 @@ WORLD_TEST(no_recoveries_sends_no_end)
     SENT(w, "pager:CRITICAL");
 }
 
-/* --- 2: holds --- */
+WORLD_TEST(no_recoveries_sends_no_end_for_one_of_two_groups)
+{
+    add_handler(w, "log", "");
+    raise_of_group(w, "host=a", KAP_LEVEL_CRITICAL);
+    raise_of_group(w, "host=b", KAP_LEVEL_CRITICAL);
+    struct kap_event *ev = event_now(w, "t", "x", KAP_LEVEL_OK);
+    ev->group = KAP_STR("host=a");
+    ev->is_quiet = true;
+    ev->recoverable = false;
+    submit(w, ev);
+    advance(w, KAP_MINUTE);
+    SENT(w, "log:CRITICAL log:CRITICAL");
+}
+
+WORLD_TEST(the_refused_recovery_of_one_group_does_not_hold_back_that_of_the_next)
+{
+    add_handler(w, "log", "");
+    raise_of_group(w, "host=a", KAP_LEVEL_CRITICAL);
+    raise_of_group(w, "host=b", KAP_LEVEL_CRITICAL);
+    w->refusing = "log";
+    raise_of_group(w, "host=a", KAP_LEVEL_OK);
+    w->refusing = NULL;
+    raise_of_group(w, "host=b", KAP_LEVEL_OK);
+    SENT(w, "log:CRITICAL log:CRITICAL log:OK log:OK");
+}
+
+WORLD_TEST(a_handler_that_was_disabled_gets_what_a_silence_has_held_back)
+{
+    add_handler(w, "pager", "");
+    struct kap_handler *pager = kap_topics_find_handler(leader(w), KAP_STR("t"), KAP_STR("pager"));
+    silence(w, SILENCE);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    pager->disabled = true;
+    advance(w, 6 * KAP_MINUTE);
+    SENT(w, "");
+    pager->disabled = false;
+    advance(w, KAP_MINUTE);
+    SENT(w, "pager:CRITICAL");
+    kap_handler_unref(pager);
+}
+
+WORLD_TEST(a_handler_for_every_event_that_is_defined_again_waits_for_the_next_one)
+{
+    add_handler(w, "log", "");
+    raise_level(w, KAP_LEVEL_WARNING);
+    undefine(w, "t", "log");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    add_handler(w, "log", "");
+    advance(w, KAP_MINUTE);
+    SENT(w, "log:WARNING");
+}
+
+/* --- Holds --- */
 
 WORLD_TEST(a_silence_holds_all_but_those_that_ignore_it)
 {
@@ -467,7 +519,7 @@ WORLD_TEST(an_acknowledgement_holds_one_occurrence_until_it_gets_worse)
     SENT(w, "chat:WARNING");
 }
 
-/* --- 3: new events --- */
+/* --- New events --- */
 
 WORLD_TEST(each_event_that_matches_is_sent)
 {
@@ -492,7 +544,7 @@ WORLD_TEST(the_end_of_a_missed_problem_is_not_sent)
     SENT(w, "");
 }
 
-/* --- 4: refusals --- */
+/* --- Refusals --- */
 
 WORLD_TEST(a_handler_that_refuses_is_tried_again_at_each_reminder)
 {
@@ -574,7 +626,7 @@ WORLD_TEST(a_refused_problem_has_no_end)
     SENT(w, "chat:CRITICAL pager:CRITICAL");
 }
 
-/* --- 5: catching up --- */
+/* --- Catching up --- */
 
 WORLD_TEST(a_new_handler_gets_open_alerts_unless_it_gets_each_event)
 {
@@ -622,7 +674,7 @@ WORLD_TEST(a_catch_up_that_the_next_leader_lacks_is_sent_again)
     SENT(w, "chat:CRITICAL");
 }
 
-/* --- 6: repetitions --- */
+/* --- Repetitions --- */
 
 WORLD_TEST(an_open_alert_is_repeated_from_the_latest_notification)
 {

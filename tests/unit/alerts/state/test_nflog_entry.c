@@ -64,7 +64,7 @@ static void check_history(struct kap_random *r)
         assert_non_null(decoded);
         const struct kap_nflog_entry *copy = decoded->nflog;
         assert_int_equal(kap_nflog_get_known_levels(copy), kap_nflog_get_known_levels(&entry));
-        assert_int_equal(kap_nflog_get_level(copy), kap_nflog_get_level(&entry));
+        assert_int_equal(kap_nflog_get_handled_level(copy), kap_nflog_get_handled_level(&entry));
         assert_true(copy->requested_level == entry.requested_level && copy->cause == entry.cause &&
                     copy->result == entry.result && copy->is_skipped == entry.is_skipped &&
                     copy->is_due_again == entry.is_due_again && copy->incident == entry.incident);
