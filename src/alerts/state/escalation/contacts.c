@@ -202,7 +202,7 @@ static enum kap_reach notify_contact(struct kap_reconcile *v, struct kap_handler
     if (kap_due_lacks(r, h, wanted)) {
         if (r->queued_ns < turn.since_ns || !kap_handler_makes_calls(h))
             kap_nflog_forget_unanswered(r);
-        kap_due_send(v, r, h);
+        kap_due_send(v, r, h, NULL);
         if (wanted.sends_anyway && get_intrusion(h) == PAGING_SERVICE)
             kap_incident_prepare_page(v, r);
     }
@@ -304,7 +304,7 @@ void kap_contacts_send_updates(struct kap_reconcile *v)
         if (h && kap_due_lacks(r, h, (struct kap_wanted){ get_wanted_levels(v, h) }) &&
             h->destination.address == r->destination.address && is_contact_eligible(v, h)) {
             kap_nflog_forget_unanswered(r); /* The earlier calls may have been about another outage. */
-            kap_due_send(v, r, h);
+            kap_due_send(v, r, h, NULL);
         }
         kap_handler_unref(h);
     }

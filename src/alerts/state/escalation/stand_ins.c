@@ -357,7 +357,7 @@ static void add_stand_in(struct kap_reconcile *v)
     const struct kap_sym *name = kap_sym_c(kap_arena_printf(arena, "%s:%s", s.best.topic->name->s, h->name->s));
     const struct kap_destination to = kap_destination_pin(h, find_given_options(s.best.topic, h));
     struct kap_nflog_entry *r = kap_nflog_find(v->alert, name, to.address);
-    kap_due_send(v, r ? r : kap_nflog_add(v->alert, name, to), NULL);
+    kap_due_send(v, r ? r : kap_nflog_add(v->alert, name, to), NULL, NULL);
 }
 
 /* Returns whether a stand-in is sent the problem again, because it may lack it or its service has been corrected. */
@@ -384,7 +384,7 @@ void kap_stand_ins_reconcile(struct kap_reconcile *v)
         if (!is_stand_in(r))
             continue;
         if (!is_muted && is_due_again(v, r))
-            kap_due_send(v, r, NULL);
+            kap_due_send(v, r, NULL, NULL);
         nfailed += has_failed(r, v->now_ns);
         nworking += kap_nflog_is_open(r) && !has_failed(r, v->now_ns);
         has_arrived |= kap_nflog_is_open(r) && r->result == KAP_RESULT_SENT && !kap_nflog_is_uncertain(r);

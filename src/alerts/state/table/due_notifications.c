@@ -175,10 +175,14 @@ void kap_due_update_destination(struct kap_reconcile *v, struct kap_nflog_entry 
         kap_reconcile_again(v, v->now_ns + KAP_MIN(pause_ns, 10 * KAP_S));
     }
     const enum kap_request request = kap_due_derive_request(v, r, h, wanted);
-    if (request == KAP_REQUEST_SEND)
-        kap_due_send(v, r, h);
-    else if (request == KAP_REQUEST_SKIP)
+    struct kap_event *own = request == KAP_REQUEST_SKIP && level != KAP_LEVEL_OK
+                                ? kap_due_find_lacking_source(v, r, h, wanted.sends_anyway)
+                                : NULL;
+    if (request == KAP_REQUEST_SEND || own)
+        kap_due_send(v, r, h, own);
+    if (request == KAP_REQUEST_SKIP && !(own && own->level == level))
         kap_nflog_note_skipped(r, level);
+    kap_event_unref(own);
     if (pause_ns && r->is_skipped && request != KAP_REQUEST_WAIT && (wanted.sends_anyway || !r->queued_ns))
         r->queued_ns = v->now_ns; /* The `match` is tried again when the next reminder is due. */
     if (pause_ns && r->queued_ns + pause_ns > v->now_ns)
@@ -214,15 +218,15 @@ static bool is_repetition(const struct kap_active_alert *o, const struct kap_nfl
         if (other != r && other->handler == r->handler && other->requested_level == level &&
             kap_nflog_is_pending(other) && other->cause != KAP_CAUSE_FORMER_DESTINATION)
             return true;
-    return kap_nflog_is_open(r) && kap_nflog_get_handled_level(r) == level;
+    return kap_nflog_is_open(r) && kap_nflog_get_expected_level(r) == level;
 }
 
 /* A first notification keeps the event's Idempotency-Key, which is the same on both sides of a partition. A repetition
  * needs one of its own, so its `nth` comes from the clock. */
-void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h)
+void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, struct kap_event *event)
 {
     KAP_AUTO_BUF struct kap_buf former = { 0 };
-    struct kap_event *from = get_event_to_send(v, h), *ev = kap_event_derive(from, from->topic);
+    struct kap_event *from = event ? event : get_event_to_send(v, h), *ev = kap_event_derive(from, from->topic);
     ev->previous = ev->level_before = get_previous_level(v, r, h, ev->level);
     ev->nth = is_repetition(v->alert, r, ev->level) ? (uint32_t)(v->now_ns / KAP_MS % KAP_NTH_ACKNOWLEDGEMENT)
                                                     : from->nth;

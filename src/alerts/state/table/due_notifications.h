@@ -45,6 +45,13 @@ enum kap_request kap_due_derive_request(struct kap_reconcile *v, const struct ka
 /* Takes all three steps for one destination, and sets the row's timer for its next reminder. */
 void kap_due_update_destination(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h);
 
+/* --- due_reconcile.c --- */
+/* Returns the event of the worst open source that the handler matches, if the row has several and the destination lacks
+ * that one, or NULL. Teams may share an event ID, and each have a handler for its own hosts. The caller owns the event.
+ */
+struct kap_event *kap_due_find_lacking_source(struct kap_reconcile *v, const struct kap_nflog_entry *r,
+                                              struct kap_handler *h, bool is_reminder);
+
 /* --- nflog_lookup.c: the entry of a handler --- */
 /* Returns where the handler sends the alert. For a pinned handler with templates in its options, that depends on the
  * event. */

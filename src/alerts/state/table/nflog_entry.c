@@ -70,6 +70,11 @@ void kap_nflog_note_skipped(struct kap_nflog_entry *entry, enum kap_level level)
         entry->result = KAP_RESULT_NONE;
 }
 
+void kap_nflog_forget_skipped(struct kap_nflog_entry *entry)
+{
+    entry->is_skipped = false;
+}
+
 void kap_nflog_make_due_again(struct kap_nflog_entry *entry)
 {
     entry->is_due_again = true;
@@ -143,19 +148,19 @@ void kap_nflog_note_possible_levels(struct kap_nflog_entry *entry, unsigned leve
 }
 
 /* Ends the pending request without a success. What was skipped since has relied on it. The known levels show whether an
- * event is still needed, but not whether a reminder is. Somebody else may close an incident whose recovery was refused,
- * so the next alert has to be sent there in any case. */
+ * event is still needed, but not whether a reminder or a new incident is. People may acknowledge or close an incident
+ * whose recovery was refused, so the next alert has to replace it. */
 static void fail_request(struct kap_nflog_entry *entry, enum kap_send_result result)
 {
     assert(kap_nflog_is_pending(entry));
+    const bool is_refused = result == KAP_RESULT_REFUSED, is_recovery = entry->requested_level == KAP_LEVEL_OK;
     entry->result = result;
     entry->is_skipped = false;
-    entry->is_unanswered &= result != KAP_RESULT_REFUSED;
-    entry->is_due_again |= result == KAP_RESULT_NONE ? entry->cause != KAP_CAUSE_NEW_EVENT
-                                                     : entry->requested_level == KAP_LEVEL_OK &&
-                                                           kap_nflog_is_open(entry) && entry->destination.options;
-    entry->is_due_again |= entry->incident == KAP_INCIDENT_STALE && entry->requested_level != KAP_LEVEL_OK &&
-                           kap_nflog_is_open(entry);
+    entry->is_unanswered &= !is_refused;
+    entry->is_due_again |= !is_refused && entry->cause != KAP_CAUSE_NEW_EVENT;
+    if (kap_nflog_is_open(entry) &&
+        (is_recovery ? is_refused && entry->destination.options : entry->incident == KAP_INCIDENT_STALE))
+        kap_nflog_doubt_acknowledgement(entry);
 }
 
 void kap_nflog_note_lost_request(struct kap_nflog_entry *entry)
@@ -223,6 +228,9 @@ void kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notif
         return;
     if (is_success)
         confirm_level(entry, n->level);
+    /* The event of a lower source has replaced the one with the row's level. */
+    if (n->result == KAP_RESULT_NONE && n->level == entry->skipped_level && n->level > entry->requested_level)
+        entry->is_skipped = false;
     /* Events of different series may have equal tags, so an earlier one may have been taken for the latest request. */
     if (!is_latest && n->has_successor && entry->result == KAP_RESULT_SENT && n->level != entry->requested_level)
         entry->result = KAP_RESULT_QUEUED;

@@ -152,6 +152,7 @@ bool kap_nflog_is_of_contact(const struct kap_nflog_entry *entry, uint64_t key);
 void kap_nflog_note_request(struct kap_nflog_entry *entry, enum kap_level level, enum kap_request_cause cause);
 /* Records that the destination is not to be sent this level. */
 void kap_nflog_note_skipped(struct kap_nflog_entry *entry, enum kap_level level);
+void kap_nflog_forget_skipped(struct kap_nflog_entry *entry);
 /* Makes a further request due, whatever the destination has. */
 void kap_nflog_make_due_again(struct kap_nflog_entry *entry);
 void kap_nflog_set_incident(struct kap_nflog_entry *entry, enum kap_incident_state state);

@@ -322,7 +322,8 @@ static bool has_refused(struct kap_topics *ts, const struct kap_active_alert *o,
     /* The refusal lasts while a reminder tries again, or its problem would end and return with each one. */
     const enum kap_send_result result = kap_nflog_is_pending(r) ? r->listed_result : r->result;
     const bool is_refused = r->is_unanswered ? r->miss == KAP_MISS_UNDELIVERABLE
-                                             : result == KAP_RESULT_REFUSED && r->confirmed_level != o->level;
+                                             : result == KAP_RESULT_REFUSED && (r->confirmed_level != o->level ||
+                                                                                r->incident == KAP_INCIDENT_STALE);
     if (!is_refused)
         return false;
     struct kap_handler *contact = kap_is_contact(id) ? kap_topics_find_contact(ts, id) : NULL;

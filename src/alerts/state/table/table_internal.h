@@ -263,8 +263,9 @@ bool kap_due_lacks(const struct kap_nflog_entry *r, const struct kap_handler *h,
 /* Records the request with this tag in the entry. `h` is NULL for a former destination. */
 void kap_due_record_request(const struct kap_reconcile *v, struct kap_nflog_entry *r, const struct kap_handler *h,
                             enum kap_level level, uint32_t tag);
-/* Records and queues a request with the row's present state. `h` is NULL for a former destination. */
-void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h);
+/* Records and queues a request with `event`, or with the row's present state if that is NULL. `h` is NULL for a former
+ * destination. */
+void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, struct kap_event *event);
 
 /* --- acknowledgements.c: passing acknowledgements on to services such as PagerDuty --- */
 /* Returns whether the handler is sent a notification when an alert is acknowledged. */

@@ -138,6 +138,18 @@ WORLD_TEST(a_worse_alert_needs_a_new_incident_until_one_was_accepted)
     assert_false(needs_new_incident(w, "t"));
 }
 
+WORLD_TEST(the_next_alert_replaces_an_incident_whose_recovery_was_refused)
+{
+    add_handler(w, "duty", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    w->refusing = "duty";
+    raise_level(w, KAP_LEVEL_OK);
+    w->refusing = NULL;
+    w->failing = "duty";
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    assert_true(needs_new_incident(w, "t"));
+}
+
 WORLD_TEST(the_next_alert_replaces_an_acknowledged_incident_that_got_no_recovery)
 {
     add_handler(w, "duty", "");

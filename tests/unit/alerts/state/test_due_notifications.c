@@ -326,6 +326,40 @@ WORLD_TEST(a_chat_for_one_of_the_groups_with_an_id_gets_the_recovery_of_that_gro
     SENT(w, "chat:CRITICAL chat:OK");
 }
 
+WORLD_TEST(after_a_silence_each_team_with_the_id_is_sent_its_own_alert)
+{
+    define(w, "t", "db", "pager", "db", ", match: '\"team\" == ''db'''");
+    define(w, "t", "web", "pager", "web", ", match: '\"team\" == ''web'''");
+    silence(w, SILENCE);
+    raise_of_team(w, "db", KAP_LEVEL_WARNING);
+    raise_of_team(w, "web", KAP_LEVEL_CRITICAL);
+    advance(w, 10 * KAP_MINUTE);
+    SENT(w, "db:WARNING web:CRITICAL");
+}
+
+WORLD_TEST(a_team_whose_group_joins_an_open_alert_in_a_silence_is_sent_it_afterwards)
+{
+    define(w, "t", "web", "pager", "web", ", match: '\"team\" == ''web'''");
+    raise_of_team(w, "db", KAP_LEVEL_CRITICAL);
+    silence(w, SILENCE);
+    raise_of_team(w, "web", KAP_LEVEL_CRITICAL);
+    raise_of_team(w, "db", KAP_LEVEL_OK);
+    advance(w, 10 * KAP_MINUTE);
+    SENT(w, "web:CRITICAL");
+}
+
+WORLD_TEST(a_pager_gets_the_level_of_the_row_if_a_lower_group_has_replaced_its_event)
+{
+    add_handler(w, "pager", "");
+    w->is_stalled = true;
+    raise_of_group(w, "host=a", KAP_LEVEL_CRITICAL);
+    const struct notification replaced = w->last;
+    raise_of_group(w, "host=b", KAP_LEVEL_WARNING);
+    report(w, &replaced, KAP_RESULT_NONE);
+    settle(w);
+    SENT(w, "pager:CRITICAL pager:WARNING pager:CRITICAL");
+}
+
 WORLD_TEST(changed_tells_a_pager_of_the_row_and_not_of_the_latest_group)
 {
     add_handler(w, "pager", ", match: 'changed() == TRUE'");
