@@ -21,7 +21,7 @@ class Warnings(unittest.TestCase):
                                     ('all', ['-match', 'team!=db'], 'nearly all'), ('later', ['-match', 'team!=db', '-starts', '2200-01-01'], 'nearly all')):
             self.assertRegex(self.run_client('silence', 'add', '-id', name, *args, '2h'), f'warning: .*{warning}'.replace('|', r'\|'))
         self.assertNotIn('warning', self.run_client('silence', 'add', '-id', 'right', 'host=~db1|db2', 'team!=db', '2h'))
-        self.assertEqual(sorted(p['subject'] for p in self.server.get('/cluster/status')['problem-list']), ['all', 'quoted', 'two'])
+        self.assertEqual(sorted(p['subject'] for p in self.server.get('/cluster/status')['problem-list']), ['silence all', 'silence quoted', 'silence two'])
 
     def test_an_empty_list_names_terms_that_contradict_each_other(self):
         self.assertIn("write 'host=~db1|db2'", self.run_client('alert', 'list', 'disk', 'host=db1', 'host=db2'))
