@@ -17,7 +17,7 @@ info:
     described for them.
 
     A request that changes something may have the header Idempotency-Key, with any unique text. If the same user repeats it
-    on any member, it takes effect once. Status 422 means that the key needs replacing. Senders' routes ignore the header.
+    on any member, it takes effect once. Status 422 means that the key needs replacing. Writes, new alerts of senders and pings ignore the header.
 servers:
 - {url: 'http://localhost:9092'}
 security:
@@ -422,7 +422,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/OpsgenieResponse'}
         '404': {description: The action is not supported.}
-        '422': {description: 'The body is invalid, or identifierType is tiny.'}
+        '422': {description: 'The body is invalid, identifierType is tiny, or a retry is outdated.'}
         '503': {description: 'The member accepts no alerts, the leader has not confirmed the request within 5 s, or the alert has changed while the request was waiting.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}

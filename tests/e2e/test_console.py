@@ -284,12 +284,12 @@ class Console(unittest.TestCase):
             b.sees('is silenced.')
         finally:
             self.c.kill(signal.SIGCONT)
-        self.assertEqual(lost.getresponse().status, 200)
+        self.assertIn(lost.getresponse().status, (200, 503))  # It is refused if the pause was long enough to be noticed.
         lost.close()
         self.cluster.wait_alive()
         for member in self.cluster.members:
             wait_for('one of each', lambda m=member: sorted(s['author'] for s in m.get('/alerts/silences')['silences']) == ['ann', 'ben'])
-        # Both members took the alert for her. One of the two acknowledgements stays, the same one everywhere.
+        # Both members may have taken the alert for her. One acknowledgement stays, the same one everywhere.
         def agreed():
             first, *others = [m.get('/alerts/events/disk/db-07')['by'] for m in self.cluster.members]
             return all(by == first for by in others)

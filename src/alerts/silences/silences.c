@@ -4,15 +4,18 @@
 #include "alerts/silences/silences.h"
 
 #include "alerts/silences/silence_index.h"
+#include "alerts/silences/withdrawals.h"
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
 #include "base/threads/lock.h"
+#include "base/time/clock.h"
 #include "base/time/duration.h"
 
 #include <stdatomic.h>
 
 /* Most alerts that are recorded for kap_silences_take_changes(). With more, all count as changed. */
 enum { CHANGED_MAX = 4096 };
+enum { WITHDRAWAL_SLOTS = 4096 };
 
 /* A silence, shared by all sets that contain it. */
 struct entry {
@@ -54,6 +57,8 @@ struct kap_silences {
     /* When the changes were last taken, and when a silence may next become active or inactive (INT64_MIN if that has to
      * be recomputed). */
     int64_t checked_ns, next_transition_ns;
+    /* The times of withdrawals.h, by the hash of the alert's key. */
+    int64_t withdrawn_ns[WITHDRAWAL_SLOTS];
 };
 
 int64_t kap_alert_timestamps_latest(const struct kap_alert_timestamps *timestamps)
@@ -131,6 +136,11 @@ static struct alert_ref *find_alert_refs(struct kap_silences *ss, struct kap_str
     return kap_map_len(ss->alerts) ? kap_map_get(ss->alerts, make_alert_key(ss, topic, event)) : NULL;
 }
 
+static int64_t *get_withdrawal_slot(struct kap_silences *ss, struct kap_str topic, struct kap_str event)
+{
+    return &ss->withdrawn_ns[kap_str_hash(make_alert_key(ss, topic, event)) % WITHDRAWAL_SLOTS];
+}
+
 static void add_alert_refs(struct kap_silences *ss, struct entry *e)
 {
     for (size_t i = 0; i < e->s.nalerts; i++) {
@@ -145,6 +155,8 @@ static void remove_alert_refs(struct kap_silences *ss, const struct entry *e)
 {
     for (size_t i = 0; i < e->s.nalerts; i++) {
         const struct kap_silence_alert *a = &e->s.alerts[i];
+        if (e->s.is_acknowledgement)
+            *get_withdrawal_slot(ss, a->topic, a->event) = kap_clock_mono(&kap_clock_system);
         struct alert_ref *first = find_alert_refs(ss, a->topic, a->event), **at = &first;
         while (*at) {
             struct alert_ref *p = *at;
@@ -429,6 +441,22 @@ bool kap_silences_find_handover(struct kap_silences *ss, struct kap_str topic, s
                                 void *ctx)
 {
     return find_latest(ss, topic, event, timestamps, now_ns, true, fn, ctx);
+}
+
+void kap_silences_note_withdrawal(struct kap_silences *ss, struct kap_str topic, struct kap_str event, int64_t time_ns)
+{
+    kap_lock(&ss->lock);
+    int64_t *slot = get_withdrawal_slot(ss, topic, event);
+    *slot = KAP_MAX(*slot, time_ns);
+    kap_unlock(&ss->lock);
+}
+
+int64_t kap_silences_find_withdrawal(struct kap_silences *ss, struct kap_str topic, struct kap_str event)
+{
+    kap_lock(&ss->lock);
+    const int64_t time_ns = *get_withdrawal_slot(ss, topic, event);
+    kap_unlock(&ss->lock);
+    return time_ns;
 }
 
 void kap_silences_each(struct kap_silences *ss, void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)

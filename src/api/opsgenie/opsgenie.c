@@ -120,7 +120,8 @@ static struct kap_str split_path(const struct kap_request *rq, struct kap_str *r
 struct topics {
     struct kap_str v[2 * (KAP_OPSGENIE_RESPONDERS_MAX + 1)];
     size_t n;
-    /* The last responder that is unknown or ambiguous, and a sentence that says so. Both are empty if there is none. */
+    /* The last responder that is unknown, ambiguous or left out, and a sentence that says so. Both are empty if there
+     * is none. */
     struct kap_str unknown, warning;
 };
 
@@ -138,29 +139,39 @@ static void add_recipient(struct topics *all, const struct kap_recipient *to)
         add_topic(all, to->topics[i]);
 }
 
-/* Adds the topics of a responder. If it is unknown or ambiguous, that becomes a problem, because senders do not read
- * the warning in the response. */
+/* Reports a responder that may not be paged. It also becomes a problem, because senders do not read the warning in the
+ * response. `why` ends a sentence that begins with the name. */
+static void report_responder(const struct call *call, struct kap_str name, const char *why, struct topics *all)
+{
+    all->unknown = name;
+    all->warning = kap_str(
+        kap_arena_printf(kap_request_arena(call->rq), "the responder \"%.*s\" %s", KAP_STR_ARG(name), why));
+    kap_problem_raise(KAP_PROBLEM_RESPONDER_UNKNOWN, name, "%s, so an alert for it went to the default topic",
+                      all->warning.p);
+}
+
+/* Adds the topics of a responder, and reports it if it is unknown or ambiguous. */
 static void add_responder(const struct call *call, struct kap_str name, struct topics *all)
 {
     struct kap_arena *arena = kap_request_arena(call->rq);
     const struct kap_recipient to = kap_api_find_recipient(call->api, name, arena);
     add_recipient(all, &to);
-    if (to.n && !to.ambiguity)
-        return;
-    all->unknown = name;
-    all->warning = kap_str(
-        kap_arena_printf(arena, "the responder \"%.*s\" %s", KAP_STR_ARG(name), kap_api_explain_recipient(&to, arena)));
-    kap_problem_raise(KAP_PROBLEM_RESPONDER_UNKNOWN, name, "%s, so an alert for it went to the default topic",
-                      all->warning.p);
+    if (to.n == 0 || to.ambiguity)
+        report_responder(call, name, kap_api_explain_recipient(&to, arena), all);
 }
 
-/* Each responder gets the alert. If there is none, or one is unknown, it also goes to the team that its key is named
- * after, which stands for Opsgenie's integration, or else to the default topic of posted alerts. */
+/* Each responder gets the alert. If there is none, or one is unknown or left out, it also goes to the team that its key
+ * is named after, which stands for Opsgenie's integration, or else to the default topic of posted alerts. */
 static struct topics choose_topics(const struct call *call, const struct kap_opsgenie_alert *request)
 {
     struct topics all = { .n = 0 };
     for (size_t i = 0; i < request->nresponders; i++)
         add_responder(call, request->responders[i], &all);
+    if (request->first_left_out.n)
+        report_responder(call, request->first_left_out,
+                         kap_arena_printf(kap_request_arena(call->rq), "is beyond the limit of %d responders",
+                                          KAP_OPSGENIE_RESPONDERS_MAX),
+                         &all);
     if (request->nresponders && all.unknown.n == 0)
         return all;
     const struct kap_str token = kap_request_get_login(call->rq)->token;
@@ -213,6 +224,14 @@ static enum kap_status create_alert(struct call *call)
 
 /* --- Changing an alert --- */
 
+/* An alert that is not open is no error. An outdated retry gets 422, as a further one would fail too. */
+static enum kap_status translate_refusal(const struct call *call, enum kap_status status)
+{
+    if (status == KAP_ENOTFOUND)
+        return KAP_OK;
+    return status == KAP_ESTATE && kap_request_is_retry(call->rq) ? KAP_EINVAL : status;
+}
+
 /* Acknowledges the alert in the name of the user who is logged in, or without authentication in that of the body's
  * "user". */
 static enum kap_status acknowledge_alert(struct call *call, struct kap_str id)
@@ -231,9 +250,10 @@ static enum kap_status acknowledge_alert(struct call *call, struct kap_str id)
     if (by.n == 0)
         by = kap_utf8_cut(kap_str_trim(kap_str(kap_json_get_cstr(body, "user"))), USER_BYTES_MAX);
     const enum kap_status status = kap_alert_acknowledge(
-        call->api, (struct kap_alert_choice){ .rows = &row, .n = 1 }, by.n ? by : KAP_STR(KAP_ORIGIN_OPSGENIE),
-        kap_opsgenie_read_text(body, "note", kap_request_arena(call->rq)), &call->err);
-    return status == KAP_ENOTFOUND ? KAP_OK : status;
+        call->api, call->rq, (struct kap_alert_choice){ .rows = &row, .n = 1 },
+        by.n ? by : KAP_STR(KAP_ORIGIN_OPSGENIE), kap_opsgenie_read_text(body, "note", kap_request_arena(call->rq)),
+        &call->err);
+    return translate_refusal(call, status);
 }
 
 static enum kap_status unacknowledge_alert(struct call *call, struct kap_str id)
@@ -242,9 +262,9 @@ static enum kap_status unacknowledge_alert(struct call *call, struct kap_str id)
     if (!topic)
         return KAP_OK;
     struct kap_row_name row = { kap_sym_str(topic), id };
-    const enum kap_status status = kap_alert_unacknowledge(call->api, (struct kap_alert_choice){ .rows = &row, .n = 1 },
-                                                           &call->err);
-    return status == KAP_ENOTFOUND ? KAP_OK : status;
+    const enum kap_status status = kap_alert_unacknowledge(
+        call->api, call->rq, (struct kap_alert_choice){ .rows = &row, .n = 1 }, &call->err);
+    return translate_refusal(call, status);
 }
 
 static enum kap_status close_alert(struct call *call, struct kap_str id)
@@ -312,6 +332,15 @@ static bool precedes_alert(const struct call *call, struct kap_str id)
            kap_api_request_precedes(call->api, call->rq, &timestamps);
 }
 
+/* Returns KAP_ESTATE if the request has waited, and the alert may have changed meanwhile. */
+static enum kap_status check_order(struct call *call, struct kap_str id)
+{
+    KAP_TRY(kap_api_check_no_pause(call->api, call->rq, &call->err));
+    if (precedes_alert(call, id))
+        return kap_fail(&call->err, KAP_ESTATE, "the alert has changed while this request was waiting");
+    return KAP_OK;
+}
+
 /* Runs one of the actions. An alert's ID is its alias, so both types of identifier work. The leader puts a close in
  * order with the posts, which may have waited too. */
 static enum kap_status change_alert(struct call *call)
@@ -326,9 +355,10 @@ static enum kap_status change_alert(struct call *call)
     KAP_TRY(kap_api_check_senders_ready(call->api, &call->err));
     call->key = kap_opsgenie_make_key(alias, arena);
     const struct kap_str id = kap_open_ended_make_id(KAP_ORIGIN_OPSGENIE, call->key, arena);
-    if (action->run != close_alert && precedes_alert(call, id))
-        return kap_fail(&call->err, KAP_ESTATE, "the alert has changed while this request was waiting");
-    return action->run(call, id);
+    if (action->run == close_alert)
+        return close_alert(call, id);
+    const enum kap_status status = check_order(call, id);
+    return status == KAP_OK ? action->run(call, id) : translate_refusal(call, status);
 }
 
 /* --- Heartbeats --- */

@@ -131,12 +131,14 @@ static enum kap_level choose_level(const json_t *body, const json_t *labels)
 static void add_responders(const json_t *list, struct kap_arena *arena, struct kap_opsgenie_alert *ret)
 {
     static const char *const members[] = { "name", "username", "id" };
-    for (size_t i = 0; i < json_array_size(list) && ret->nresponders < KAP_OPSGENIE_RESPONDERS_MAX; i++) {
+    for (size_t i = 0; i < json_array_size(list) && ret->first_left_out.n == 0; i++) {
         const json_t *responder = json_array_get(list, i);
         struct kap_str name = read_scalar(responder, NAME_BYTES, arena);
         for (size_t k = 0; k < KAP_COUNT(members) && name.n == 0; k++)
             name = read_scalar(json_object_get(responder, members[k]), NAME_BYTES, arena);
-        if (name.n)
+        if (ret->nresponders == KAP_OPSGENIE_RESPONDERS_MAX)
+            ret->first_left_out = name;
+        else if (name.n)
             ret->responders[ret->nresponders++] = name;
     }
 }

@@ -15,6 +15,8 @@ struct kap_opsgenie_alert {
      * has that as its name. */
     struct kap_str responders[KAP_OPSGENIE_RESPONDERS_MAX];
     size_t nresponders;
+    /* The name of the first responder beyond the limit, or an empty string. */
+    struct kap_str first_left_out;
 };
 
 /* Parses the body of any request, and repairs the flaws in its texts (base/encoding/json_repair.h). The caller owns the

@@ -42,10 +42,19 @@ struct record {
 
 /* --- Which requests are recorded --- */
 
+/* Returns whether the request is for /v2/alerts/ALIAS/ACTION. Its repetition might hit a later alert with that alias.
+ */
+static bool changes_opsgenie_alert(const struct kap_request *rq)
+{
+    return strcmp(rq->route->pattern, "//v2/alerts/") == 0 && kap_request_tail(rq).n > 0;
+}
+
 /* Returns whether the request may change something for a user. Senders of data repeat their requests on purpose. Inline
  * routes must not wait for a store: they take data, or need the password that they replace. */
 static bool may_change_something(const struct kap_request *rq)
 {
+    if (changes_opsgenie_alert(rq))
+        return true;
     const unsigned exempt = KAP_ROUTE_INLINE | KAP_ROUTE_REPEATABLE | KAP_FOR_READERS | KAP_FOR_WRITERS |
                             KAP_FOR_SENDERS | KAP_FOR_LINKS | KAP_FOR_LOGIN;
     if (rq->route->flags & exempt || strcmp(rq->method, "GET") == 0 || strcmp(rq->method, "HEAD") == 0)
@@ -56,13 +65,20 @@ static bool may_change_something(const struct kap_request *rq)
 
 /* --- Records --- */
 
-/* Returns the ID of the request's record, which the caller frees. */
+/* Returns the ID of the request's record, which the caller frees. A client of Opsgenie's API may use one key for all
+ * requests about an event, as the handler opsgenie2 does, so there the key counts only together with the request. */
 static char *make_record_id(const struct kap_request *rq, const char *key)
 {
     KAP_AUTO_BUF struct kap_buf caller = { 0 };
     const bool is_owner = rq->admin && rq->login.kind == KAP_LOGIN_NONE;
     kap_buf_addf(&caller, "%d %d %.*s", is_owner, rq->login.is_sso, KAP_STR_ARG(kap_request_user(rq)));
-    return kap_request_record_make_id(kap_buf_str(&caller), kap_str(key));
+    KAP_AUTO_BUF struct kap_buf full_key = { 0 };
+    kap_buf_adds(&full_key, key);
+    if (changes_opsgenie_alert(rq)) {
+        kap_buf_addf(&full_key, "\n%s %s\n", rq->method, rq->uri);
+        kap_buf_add(&full_key, kap_request_body(rq));
+    }
+    return kap_request_record_make_id(kap_buf_str(&caller), kap_buf_str(&full_key));
 }
 
 static struct kap_seal derive_seal(const struct kap_request *rq, const char *key)

@@ -9,6 +9,7 @@
 #include "api/v1/resource.h"
 #include "base/daemon/problems.h"
 #include "base/encoding/json_member.h"
+#include "base/time/pauses.h"
 #include "cluster/alerts/alerts.h"
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/input/writes.h"
@@ -35,6 +36,21 @@ bool kap_api_request_precedes(const struct kap_api *api, const struct kap_reques
 {
     const int64_t waited_ns = kap_request_get_delay_ns(rq), now_ns = kap_clock_wall(api->clock);
     return waited_ns && kap_alert_timestamps_latest(timestamps) > now_ns - waited_ns;
+}
+
+enum kap_status kap_api_check_no_pause(const struct kap_api *api, const struct kap_request *rq, struct kap_error *err)
+{
+    const int64_t waited_ns = kap_request_get_delay_ns(rq);
+    if (waited_ns && api->cluster_input && kap_cluster_input_has_members(api->cluster_input) &&
+        kap_pauses_find_longest(kap_clock_mono(&kap_clock_system) - waited_ns))
+        return kap_fail(err, KAP_ESTATE,
+                        "this member was suspended while the request was waiting, so the alert may have changed");
+    return KAP_OK;
+}
+
+int kap_api_get_outdated_status(const struct kap_request *rq)
+{
+    return kap_request_is_retry(rq) ? 422 : 503;
 }
 
 struct kap_str kap_api_get_sender_tail(const struct kap_request *rq)
@@ -171,9 +187,10 @@ void kap_api_cut_posted(struct kap_request *rq, json_t *alert, enum kap_memory_p
     if (!kap_posted_alert_cut(alert, pressure != KAP_MEMORY_AMPLE))
         return;
     const struct kap_str sender = name_sender(rq, json_object_get(alert, "labels"));
-    kap_problem_raise(KAP_PROBLEM_TEXTS_CUT, sender,
-                      "the long texts in the alerts of the sender %s are cut, because %s", sender.p,
-                      pressure == KAP_MEMORY_AMPLE ? "the alerts are too large" : "memory is short");
+    kap_problem_raise(
+        KAP_PROBLEM_TEXTS_CUT, sender, "the long texts in the alerts of the sender %s are cut, because %s", sender.p,
+        pressure == KAP_MEMORY_AMPLE ? "the alerts are too large: make it send fewer or shorter labels and annotations"
+                                     : "memory is short");
 }
 
 enum kap_status kap_api_admit_posted(const struct kap_api *api, struct kap_request *rq, const struct kap_event *ev,

@@ -18,6 +18,12 @@ enum kap_status kap_api_check_senders_ready(const struct kap_api *api, struct ka
  * must not act on the alert then, as its sender has meant an earlier state. */
 bool kap_api_request_precedes(const struct kap_api *api, const struct kap_request *rq,
                               const struct kap_alert_timestamps *timestamps);
+/* Returns KAP_ESTATE if the request has waited through a pause of this member of a cluster. The others have gone on
+ * meanwhile, and this one cannot tell what has happened to an alert there since the request arrived. */
+enum kap_status kap_api_check_no_pause(const struct kap_api *api, const struct kap_request *rq, struct kap_error *err);
+/* Returns the status for an action that is refused because it has waited: 503, or 422 for a retry, since a further one
+ * would fail too. */
+int kap_api_get_outdated_status(const struct kap_request *rq);
 /* Returns the rest of the request's path without a final slash, which senders often add. */
 struct kap_str kap_api_get_sender_tail(const struct kap_request *rq);
 /* Returns the team or the person with this name. The strings of the result are in the arena. */

@@ -138,6 +138,29 @@ class Keys(Site):
         repeat_all(self.a)
         repeat_all(self.b)
 
+    def test_a_repeated_request_of_opsgenies_api_leaves_the_next_outage_alone(self):
+        def post(member, path, body=None):
+            status, text = member.request('POST', '/v2/alerts' + path, body or {}, {'Idempotency-Key': 'event'})
+            self.assertEqual(status, 202, text)
+            return text
+
+        def expect_states(*states):
+            for member in self.cluster.members:
+                wait_equal('the alerts', lambda: self.read_states(member), list(states))
+        alert = {'message': 'Down', 'alias': 'db', 'responders': [{'name': 'db'}]}
+        post(self.a, '', alert)
+        expect_states('free')
+        acknowledged = post(self.a, '/db/acknowledge')
+        expect_states('taken')
+        closed = post(self.a, '/db/close')
+        expect_states()
+        post(self.a, '', alert)
+        expect_states('free')
+        self.wait_for_records()
+        for member in self.cluster.members:
+            self.assertEqual([post(member, '/db/acknowledge'), post(member, '/db/close')], [acknowledged, closed])
+            self.assertEqual(self.read_states(member), ['free'])
+
     def test_a_failed_request_may_be_retried_but_does_not_end_a_later_outage(self):
         self.assertEqual(self.send(self.a, 'end', '/alerts/end', self.BACKUP)[0], 404)
         self.assertEqual(self.send(self.a, 'page', '/alerts/raise', {'topic': 'lab', 'message': 'Fire'})[0], 404)

@@ -282,7 +282,10 @@ def page_responders(test, limit):
     teams = [f'team{i}' for i in range(limit + 1)]
     for team in teams:
         test.server.post(f'/alerts/topics/{team}/handlers', {'id': 'pages', 'kind': 'post', 'options': {'url': pages.url}})
-    test.assertEqual(test.request('POST', '/v2/alerts', {'message': 'Wide', 'responders': [{'name': team} for team in teams]})[0], 202)
+    status, text = test.request('POST', '/v2/alerts', {'message': 'Wide', 'responders': [{'name': team} for team in teams]})[:2]
+    test.assertEqual((status, json.loads(text).get('warning')), (202, f'the responder "{teams[-1]}" is beyond the limit of {limit} responders'))
+    wait_for('the problem', lambda: test.scene.list_problems('ResponderUnknown'))
+    test.assertIn('Wide', json.dumps(test.server.get('/alerts/topics/alertmanager/events')))
     wait_equal('the pages', lambda: len(pages.all()), limit)
     test.assertEqual([team for team in teams if test.server.get(f'/alerts/topics/{team}/events')['events']], teams[:limit])
 

@@ -12,6 +12,7 @@
  * a folded row (alert_fold.h). Beside an incident or a key, the list limits the targets to those that the user saw. */
 #include "api/console/alerts/alert_acknowledge.h"
 
+#include "alerts/silences/withdrawals.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/listing/term_reader.h"
 #include "api/console/alerts/alert_incident.h"
@@ -47,7 +48,6 @@ static kap_mutex acknowledge_lock = KAP_MUTEX("console/alert_take");
 /* The alerts that a request acts on. */
 struct targets {
     const struct kap_api *api;
-    /* The request, or NULL in the functions of the header. */
     struct kap_request *rq;
     /* The alerts as a silence lists them, with one entry for each topic of an alert. */
     json_t *entries;
@@ -68,8 +68,10 @@ struct targets {
     /* Sends a command for one alert, and returns false if the command does not apply to it. NULL if the request is
      * about acknowledgements. */
     bool (*send_command)(const struct targets *t, const struct kap_listed_alert *a);
-    /* The user who sends the commands. */
+    /* The user who sends the commands, or who gets the acknowledgement or the handover. */
     struct kap_str by;
+    /* The request removes acknowledgements. */
+    bool releases;
 };
 
 enum kap_status kap_alert_check_answers_count(const struct kap_api *api, struct kap_error *err)
@@ -126,10 +128,50 @@ static struct kap_silence_alert choose_entry_flags(const struct targets *t, cons
     return copy.flags;
 }
 
+/* A search for an acknowledgement or a handover that was made after a request had arrived. */
+struct later_response_search {
+    const struct targets *t;
+    int64_t arrived_ns;
+    bool found;
+};
+
+/* A retry may find what its own first attempt has stored, which does not count. */
+static void note_later_response(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    struct later_response_search *search = ctx;
+    const struct targets *t = search->t;
+    const bool may_be_own = kap_request_is_retry(t->rq) && !t->send_command && kap_str_eq(s->author, t->by);
+    search->found |= !may_be_own && KAP_MAX(s->created_ns, a->confirmed_ns) > search->arrived_ns;
+}
+
+/* Returns whether somebody has acknowledged, handed over or unacknowledged the alert while the request was waiting. */
+static bool has_later_response(const struct targets *t, const struct kap_listed_alert *a)
+{
+    const int64_t waited_ns = kap_request_get_delay_ns(t->rq);
+    if (waited_ns == 0)
+        return false;
+    struct kap_silences *all = kap_stored_silences_registry(t->api->silences);
+    const int64_t now_ns = kap_clock_wall(t->api->clock);
+    struct later_response_search search = { t, now_ns - waited_ns, false };
+    bool has_response = false;
+    int64_t withdrawn_ns = 0;
+    for (size_t i = 0; i < a->ntopics; i++) {
+        const struct kap_str topic = kap_sym_str(a->topics[i]);
+        has_response |= kap_silences_find_ack(all, topic, a->id, &a->timestamps, now_ns, note_later_response, &search);
+        has_response |= kap_silences_find_handover(all, topic, a->id, &a->timestamps, now_ns, note_later_response,
+                                                   &search);
+        const int64_t time_ns = kap_silences_find_withdrawal(all, topic, a->id);
+        withdrawn_ns = KAP_MAX(withdrawn_ns, time_ns);
+    }
+    if (has_response || t->releases)
+        return search.found;
+    return withdrawn_ns && kap_clock_mono(&kap_clock_system) - withdrawn_ns < waited_ns;
+}
+
 /* Adds an alert to the targets. For a command, also sends it and notes the alert for the audit. */
 static void add_target(struct targets *t, const struct kap_listed_alert *a)
 {
-    if (t->rq && kap_api_request_precedes(t->api, t->rq, &a->timestamps)) {
+    if (kap_api_request_precedes(t->api, t->rq, &a->timestamps) || has_later_response(t, a)) {
         t->nchanged++;
         return;
     }
@@ -341,6 +383,10 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
         kap_reply_error(t->rq, 503, "%s", err.msg);
         return false;
     }
+    if (kap_api_check_no_pause(t->api, t->rq, &err) != KAP_OK) {
+        kap_reply_error(t->rq, kap_api_get_outdated_status(t->rq), "%s", err.msg);
+        return false;
+    }
     const bool wants_no_data = t->send_command == send_end_command && json_is_true(json_object_get(body, "no-data"));
     if (wants_no_data && (fold.n || json_object_get(body, "taken-by"))) {
         kap_reply_error(t->rq, 400,
@@ -366,10 +412,9 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
     }
     alert_select_done(&s);
     if (good && t->nalerts == 0 && t->nchanged) {
-        if (kap_request_is_retry(t->rq)) /* A further retry would fail too. */
-            kap_reply_error(t->rq, 422, "the alerts have changed since the first attempt at this request");
-        else
-            kap_reply_error(t->rq, 503, "the alerts have changed while this request was waiting");
+        kap_reply_error(t->rq, kap_api_get_outdated_status(t->rq), "the alerts have changed %s",
+                        kap_request_is_retry(t->rq) ? "since the first attempt at this request"
+                                                    : "while this request was waiting");
         return false;
     }
     if (good && t->nalerts == 0 && must_be_open && !wants_no_data) {
@@ -523,10 +568,23 @@ static enum kap_status remove_acknowledgements(const struct targets *t, const js
     return st;
 }
 
+/* Notes the withdrawal also for targets without an acknowledgement, as an older request for one may still be waiting.
+ */
+static void note_withdrawals(const struct targets *t)
+{
+    const int64_t arrived_ns = kap_clock_mono(&kap_clock_system) - kap_request_get_delay_ns(t->rq);
+    for (size_t i = 0; i < json_array_size(t->entries); i++) {
+        const json_t *entry = json_array_get(t->entries, i);
+        kap_silences_note_withdrawal(kap_stored_silences_registry(t->api->silences), kap_json_get_str(entry, "topic"),
+                                     kap_json_get_str(entry, "event"), arrived_ns);
+    }
+}
+
 /* Unacknowledges the targets. Later alerts like them page, even if others of their incident stay acknowledged. */
 static enum kap_status release_targets(const struct targets *t, struct kap_error *err)
 {
     kap_lock(&acknowledge_lock);
+    note_withdrawals(t);
     enum kap_status st = remove_acknowledgements(t, NULL, err);
     if (st == KAP_OK)
         st = alert_end_inheritance(t->api, t->entries, err);
@@ -632,7 +690,8 @@ static json_t *make_acknowledgement(const struct targets *t, struct kap_str by, 
         json_array_append(entries, json_array_get(t->entries, i));
     derive_silence_id(t, by, entries, id);
     const int64_t now_ns = kap_clock_wall(t->api->clock), earlier_ns = find_earlier_ack_time(t, by, entries);
-    kap_time_rfc3339nano(&created, earlier_ns ? earlier_ns : now_ns);
+    const int64_t waited_ns = kap_request_is_retry(t->rq) ? 0 : kap_request_get_delay_ns(t->rq);
+    kap_time_rfc3339nano(&created, earlier_ns ? earlier_ns : now_ns - waited_ns);
     for (size_t i = 0; i < json_array_size(entries) && earlier_ns && t->has_raised_alert; i++)
         kap_json_set_time(json_array_get(entries, i), "confirmed", now_ns);
     json_object_set_new(silence, "id", json_string(id));
@@ -716,11 +775,11 @@ static void handle_acknowledge(void *ctx, struct kap_request *rq)
 {
     struct targets t = { .api = ctx, .rq = rq, .entries = json_array() };
     json_t *body = read_body(rq);
-    struct kap_str by, note;
+    struct kap_str note;
     struct kap_error err;
     kap_lock(&acknowledge_lock);
-    if (body && read_assignee(&t, body, &by) && read_expiry(&t, body) && find_targets(&t, body, true) &&
-        (!json_is_true(json_object_get(body, "if-free")) || check_no_conflict(&t, by))) {
+    if (body && read_assignee(&t, body, &t.by) && read_expiry(&t, body) && find_targets(&t, body, true) &&
+        (!json_is_true(json_object_get(body, "if-free")) || check_no_conflict(&t, t.by))) {
         note = kap_json_get_str(body, "note");
         KAP_AUTO_BUF struct kap_buf shown = { 0 };
         struct kap_json j;
@@ -731,7 +790,7 @@ static void handle_acknowledge(void *ctx, struct kap_request *rq)
         kap_json_member_array(&j, "silences");
         if (note.n > NOTE_MAX) {
             kap_reply_error(rq, 400, "\"note\" is too long: at most %d bytes", NOTE_MAX);
-        } else if (acknowledge_targets(&t, by, note, &j, &err) != KAP_OK) {
+        } else if (acknowledge_targets(&t, t.by, note, &j, &err) != KAP_OK) {
             kap_reply_failure(rq, err.status, &err);
         } else {
             kap_json_array_end(&j);
@@ -749,7 +808,7 @@ static void handle_acknowledge(void *ctx, struct kap_request *rq)
 /* Handles POST /alerts/release. */
 static void handle_unacknowledge(void *ctx, struct kap_request *rq)
 {
-    struct targets t = { .api = ctx, .rq = rq, .entries = json_array() };
+    struct targets t = { .api = ctx, .rq = rq, .entries = json_array(), .releases = true };
     json_t *body = read_body(rq);
     struct kap_error err;
     if (body && find_targets(&t, body, false)) {
@@ -808,10 +867,11 @@ static void escalate_alerts(void *ctx, struct kap_request *rq)
 
 /* --- The alerts of action links --- */
 
-/* Adds the chosen alerts that are open to the targets. Returns KAP_ENOTFOUND if none is. */
+/* Adds the chosen alerts that are open to the targets. It fails as kap_alert_acknowledge() does. */
 static enum kap_status find_chosen_alerts(struct targets *t, struct kap_alert_choice which, struct kap_error *err)
 {
     KAP_TRY(kap_alert_check_answers_count(t->api, err));
+    KAP_TRY(kap_api_check_no_pause(t->api, t->rq, err));
     struct kap_listing *listing = kap_listing_new(t->api->topics);
     t->entry_flags.covers_incident = which.incident_receiver.n > 0;
     t->entry_flags.sent_to = which.incident_receiver;
@@ -821,13 +881,15 @@ static enum kap_status find_chosen_alerts(struct targets *t, struct kap_alert_ch
             add_target(t, a);
     }
     kap_listing_free(listing);
+    if (t->nalerts == 0 && t->nchanged)
+        return kap_fail(err, KAP_ESTATE, "the alert has changed while this request was waiting");
     return t->nalerts ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the alert is not open");
 }
 
-enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_alert_choice which, struct kap_str by,
-                                      struct kap_str note, struct kap_error *err)
+enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_request *rq, struct kap_alert_choice which,
+                                      struct kap_str by, struct kap_str note, struct kap_error *err)
 {
-    struct targets t = { .api = api, .entries = json_array() };
+    struct targets t = { .api = api, .rq = rq, .entries = json_array(), .by = by };
     kap_lock(&acknowledge_lock);
     enum kap_status st = find_chosen_alerts(&t, which, err);
     if (st == KAP_OK)
@@ -837,9 +899,10 @@ enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_aler
     return st;
 }
 
-enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_alert_choice which, struct kap_error *err)
+enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_request *rq,
+                                        struct kap_alert_choice which, struct kap_error *err)
 {
-    struct targets t = { .api = api, .entries = json_array() };
+    struct targets t = { .api = api, .rq = rq, .entries = json_array(), .releases = true };
     enum kap_status st = find_chosen_alerts(&t, which, err);
     if (st == KAP_OK)
         st = release_targets(&t, err);

@@ -23,13 +23,13 @@ struct kap_alert_choice {
 /* Returns KAP_ESTATE if this server was removed from its cluster. An answer here would not stop the cluster's pages. */
 enum kap_status kap_alert_check_answers_count(const struct kap_api *api, struct kap_error *err);
 /* Acknowledges the alerts in the name of `by`, with an optional `note`, and replaces any earlier acknowledgement.
- * Returns KAP_ENOTFOUND if none of the chosen alerts is open. */
-enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_alert_choice which, struct kap_str by,
-                                      struct kap_str note, struct kap_error *err);
-/* Removes the acknowledgements that the alerts have. Returns KAP_ENOTFOUND if none of the chosen alerts is
- * open. */
-enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_alert_choice which,
-                                        struct kap_error *err);
+ * Returns KAP_ENOTFOUND if none of the chosen alerts is open, and KAP_ESTATE if the request has waited and may no
+ * longer act on any of them. */
+enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_request *rq, struct kap_alert_choice which,
+                                      struct kap_str by, struct kap_str note, struct kap_error *err);
+/* Removes the acknowledgements that the alerts have. It fails as kap_alert_acknowledge() does. */
+enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_request *rq,
+                                        struct kap_alert_choice which, struct kap_error *err);
 /* Deletes a silence, and with an acknowledgement also those that later alerts have inherited from it. Returns
  * KAP_ENOTFOUND if there is no such silence. */
 enum kap_status kap_alert_delete_silence(const struct kap_api *api, struct kap_str id, struct kap_error *err);

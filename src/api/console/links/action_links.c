@@ -9,6 +9,7 @@
  * to. The routes run in the `http call` pool. */
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
+#include "api/v1/senders.h"
 #include "base/time/duration.h"
 #include "base/threads/lock.h"
 #include "base/logging/log.h"
@@ -162,8 +163,8 @@ static enum kap_status apply_action(const struct link_request *v, enum link_acti
     if (what == ACTION_UNACKNOWLEDGE)
         keep_own_alerts(a, by, &which);
     switch (what) {
-    case ACTION_ACKNOWLEDGE: return kap_alert_acknowledge(v->api, which, by, kap_str(note), err);
-    case ACTION_UNACKNOWLEDGE: return kap_alert_unacknowledge(v->api, which, err);
+    case ACTION_ACKNOWLEDGE: return kap_alert_acknowledge(v->api, v->rq, which, by, kap_str(note), err);
+    case ACTION_UNACKNOWLEDGE: return kap_alert_unacknowledge(v->api, v->rq, which, err);
     case ACTION_SILENCE: return create_silence(v, by, kap_str(note), err);
     case ACTION_END_SILENCE: return kap_stored_silences_drop(v->api->silences, kap_str(make_silence_id(v)), err);
     case ACTION_END:
@@ -285,6 +286,12 @@ static void end_alert(struct link_request *v, struct kap_str by)
                   is_done ? "Done: the alert has ended." : "The alert will end as soon as the cluster has a leader.");
 }
 
+static void reply_unavailable(struct link_request *v, enum link_action what, struct kap_str by,
+                              const struct kap_error *err)
+{
+    reply_outcome(v, what, by, 503, kap_arena_printf(kap_request_arena(v->rq), "Nothing was changed: %s.", err->msg));
+}
+
 /* Performs the action unless the request is outdated or the alert has ended, and responds. */
 static void perform_action(struct link_request *v, enum link_action what)
 {
@@ -295,9 +302,9 @@ static void perform_action(struct link_request *v, enum link_action what)
         kap_reply_error(v->rq, 400, "do must be take, release, silence, end-silence or end");
         return;
     }
-    if (kap_alert_check_answers_count(v->api, &err) != KAP_OK) {
-        reply_outcome(v, what, by, 503,
-                      kap_arena_printf(kap_request_arena(v->rq), "Nothing was changed: %s.", err.msg));
+    if (kap_alert_check_answers_count(v->api, &err) != KAP_OK ||
+        kap_api_check_no_pause(v->api, v->rq, &err) != KAP_OK) {
+        reply_unavailable(v, what, by, &err);
         return;
     }
     remember_name(v, by);
@@ -310,6 +317,10 @@ static void perform_action(struct link_request *v, enum link_action what)
         return;
     }
     const enum kap_status st = apply_action(v, what, by, &err);
+    if (st == KAP_ESTATE) {
+        reply_unavailable(v, what, by, &err);
+        return;
+    }
     if (st != KAP_OK) {
         kap_reply_failure(v->rq, st, &err);
         return;

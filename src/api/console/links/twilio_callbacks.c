@@ -73,7 +73,7 @@ static const char *acknowledge_alerts(const struct callback *c)
         return kap_arena_printf(arena, "Already acknowledged by %.*s.", KAP_STR_ARG(all->v[0].ack_by));
     if (which.n == 0)
         return "Nothing was acknowledged, because the alert has got worse since this call began.";
-    if (kap_alert_acknowledge(c->api, which, by, kap_str(note), &err) != KAP_OK)
+    if (kap_alert_acknowledge(c->api, c->rq, which, by, kap_str(note), &err) != KAP_OK)
         return kap_arena_printf(arena, "Nothing was acknowledged: %s.", err.msg);
     kap_log(KAP_LOG_INFO, "alert", "an alert was acknowledged in a phone call", kap_kv_n("topic", which.rows[0].topic),
             kap_kv_n("event", which.rows[0].id), kap_kv_n("by", by), kap_kv_n("handler", all->receiver));
