@@ -284,7 +284,7 @@ KIND(NOT_MONITORED, "NotMonitored", "", CLUSTER, WARNING, 0, NEVER, POLLED,
 KIND(RESPONDER_UNKNOWN, "ResponderUnknown", "responder", CLUSTER, WARNING, 0, NEVER, 86400,
      "The responder {subject} [is/was] unknown",
      "In the last day, an alert has [named a responder](../guides/senders.md#who-is-paged) that fits no topic, "
-     "schedule or person, or fits several. It went to the default topic.",
+     "schedule or person, fits several, or is beyond the limit. It went to the default topic.",
      "Correct the name in the sender, define a schedule with that name, or add it to a person's `names`.")
 KIND(POSTS_EXPIRED, "PostsExpired", "sender", CLUSTER, CRITICAL, 0, 0, 300,
      "Alerts of {subject} [arrive/arrived] expired",
@@ -294,7 +294,7 @@ KIND(POSTS_EXPIRED, "PostsExpired", "sender", CLUSTER, CRITICAL, 0, 0, 300,
 KIND(TEXTS_CUT, "TextsCut", "sender", CLUSTER, WARNING, 0, 0, 150,
      "Alerts of {subject} [lose/lost] their long texts",
      "[Memory is short or the alerts are too large](../reference/limits.md), so the sender's texts are cut.",
-     "End old alerts with `kapacitor alert end`, and make the sender use aliases and close its alerts.")
+     "Make the sender send fewer or shorter texts. If memory is short, end old alerts with `kapacitor alert end`.")
 KIND(ALERTS_REFUSED, "AlertsRefused", "sender", CLUSTER, CRITICAL, 0, 0, 150,
      "New alerts of {subject} [are/were] refused",
      "The sender's alerts or pings have been refused for 30 s, or one has met a "
