@@ -21,7 +21,7 @@ struct kap_handshake {
 
 struct kap_handshakes {
     /* The library serves the `running` handshakes. The sockets of the `suspended` ones are in `epoll`. */
-    LIST_HEAD(, kap_handshake) running, suspended;
+    LIST_HEAD(handshake_list, kap_handshake) running, suspended;
     int epoll;
 };
 

@@ -112,7 +112,7 @@ bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_le
 static enum kap_level get_previous_level(const struct kap_reconcile *v, const struct kap_nflog_entry *r,
                                          const struct kap_handler *h, enum kap_level level)
 {
-    if (v->event)
+    if (v->event && h)
         return v->alert->level != KAP_LEVEL_OK || kap_handler_gets_every_event(h) ? v->event->level_before
                                                                                   : v->alert->previous;
     if (kap_nflog_get_handled_level(r) != level)
