@@ -92,7 +92,8 @@ static void take_step(uint8_t byte, struct kap_str text)
     switch ((byte & 63) % STEP_KINDS) {
     case LOAD: kap_topics_load_row(topics, row, text, byte & 64); break;
     case MERGE:
-        (void)kap_topics_merge_row(topics, row, text, (struct kap_row_merge){ byte & 64, byte & 128, byte & 32 });
+        (void)kap_topics_merge_row(topics, row, text,
+                                   (struct kap_row_merge){ byte & 64, byte & 128, byte & 32, byte & 16 });
         break;
     case FOLLOW: kap_topics_apply_as_follower(topics, ev, text, true, now_ns); break;
     case FOLLOW_AGAIN: kap_topics_apply_as_follower(topics, ev, text, false, now_ns); break;

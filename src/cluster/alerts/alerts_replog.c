@@ -219,9 +219,9 @@ static bool merge_row(void *ctx, struct kap_str topic, struct kap_str id, struct
                       struct kap_replog_merge how)
 {
     const struct kap_alerts *a = ctx;
-    return kap_topics_merge_row(a->topics, (struct kap_row_name){ topic, id }, encoded,
-                                (struct kap_row_merge){ how.is_newer, how.both_changed, how.has_delivered,
-                                                        how.has_member_sent, how.has_leader_sent });
+    return kap_topics_merge_row(
+        a->topics, (struct kap_row_name){ topic, id }, encoded,
+        (struct kap_row_merge){ how.is_newer, how.both_changed, how.has_member_sent, how.has_leader_sent });
 }
 
 static int compare_rows(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str encoded)
@@ -401,6 +401,15 @@ static void on_delivery_ended(void *ctx, const struct kap_replog_event *e, struc
                                 .has_successor = kap_replog_has_pending_for(a->replog, e->topic, e->id, handler) });
 }
 
+/* Returns whether the latest event of the ID is that of one source, while another is open at a higher level. That event
+ * must not replace the other's. */
+static bool hides_worse_source(const struct kap_alerts *a, struct kap_str topic, struct kap_str id)
+{
+    struct kap_event_state latest;
+    return kap_topics_get_state(a->topics, topic, id, &latest, NULL) && latest.level != KAP_LEVEL_OK &&
+           latest.level < kap_topics_get_row_level(a->topics, (struct kap_row_name){ topic, id });
+}
+
 /* Returns which undelivered events of an ID a handler still gets when there is a newer one. */
 static enum kap_delivery_keeps get_keep_rule(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler)
 {
@@ -411,6 +420,8 @@ static enum kap_delivery_keeps get_keep_rule(void *ctx, struct kap_str topic, st
     struct kap_handler *h = kap_topics_find_handler(a->topics, topic, handler);
     const enum kap_deliver deliver = h && !kap_handler_forwards(h) ? h->rules.deliver : KAP_DELIVER_ALL;
     kap_handler_unref(h);
+    if (deliver == KAP_DELIVER_NEWEST && hides_worse_source(a, topic, id))
+        return KAP_DELIVERY_KEEPS_ALL;
     /* The log knows only the previous level within an event's own groupBy group, and several groups may share the ID.
      * So the table decides whether the handler was sent an open alert. */
     if (deliver == KAP_DELIVER_INCIDENT &&
@@ -425,7 +436,8 @@ static bool is_replaceable_in_pause(void *ctx, const struct kap_replog_event *ev
 {
     const struct kap_alerts *a = ctx;
     return a->dispatch && ev->nth != KAP_NTH_ACKNOWLEDGEMENT && next->nth != KAP_NTH_ACKNOWLEDGEMENT &&
-           kap_dispatch_is_paused(a->dispatch, ev->topic, handler, ev->id);
+           kap_dispatch_is_paused(a->dispatch, ev->topic, handler, ev->id) &&
+           !(next->level < ev->level && hides_worse_source(a, ev->topic, ev->id));
 }
 
 /* --- Deliveries --- */
@@ -596,6 +608,7 @@ void alerts_replog_new(struct kap_alerts *a)
                                       .is_recomputed = is_raised_by_winner,
                                       .is_refuted = is_refuted,
                                       .may_have_arrived = may_have_arrived,
+                                      .note_running_attempt = alerts_note_running_attempt,
                                       .is_local = is_local_handler,
                                       .accept_repetition = on_accepted_again,
                                       .keep_policy = get_keep_rule,

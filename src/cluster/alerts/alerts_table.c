@@ -110,6 +110,12 @@ static void note_late_attempt(void *alerts, const struct kap_notification_result
     kap_replog_note_late(((struct kap_alerts *)alerts)->replog, r->row.topic, r->row.id);
 }
 
+void alerts_note_running_attempt(void *alerts, const struct kap_replog_event *e)
+{
+    if (e->decoded && kap_event_is_group(e->decoded))
+        kap_event_spread_result(e->decoded, KAP_STR(""), KAP_RESULT_RETRYING, 0, note_late_attempt, alerts);
+}
+
 void alerts_note_possible_arrival(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
     if (!o->possible_levels || o->ev->nth == KAP_NTH_ACKNOWLEDGEMENT || a->is_closed)

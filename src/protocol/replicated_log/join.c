@@ -509,7 +509,6 @@ static void merge_state(struct kap_replog *replog, struct peer *from, struct rea
     const struct kap_replog_merge how = {
         .is_newer = !aq->index || (has_changed && (order ? order > 0 : has_later_event)),
         .both_changed = aq->index > from->join.agreed_index || we_delivered_too,
-        .has_delivered = was_delivered && from->join.has_kept_running,
         .has_member_sent = was_delivered,
         .has_leader_sent = we_delivered_too,
     };

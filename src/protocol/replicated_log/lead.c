@@ -282,6 +282,8 @@ void lead_end(struct kap_replog *replog)
         for (size_t i = 0; i < e->ndeliveries; i++)
             if (e->deliveries[i].state == DELIVERY_IN_PROGRESS) {
                 retraction_note_sent(replog, &e->deliveries[i]);
+                if (replog->io.note_running_attempt)
+                    replog->io.note_running_attempt(replog->io.ctx, &e->ev);
                 /* The attempt may still succeed. Its result is then reported to the next leader. */
                 delivery_stop(replog, &e->deliveries[i]);
             }

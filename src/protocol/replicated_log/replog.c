@@ -461,10 +461,12 @@ int64_t kap_replog_deadline(const struct kap_replog *replog)
 static int64_t lease_end(const struct kap_replog *replog)
 {
     int64_t until = INT64_MAX;
-    /* A follower needs a lease for the deliveries that the leader delegates to it. */
+    /* A follower needs a lease for the deliveries that the leader delegates to it. A later view may have removed it,
+     * and its deliveries are then outdated. */
     if (replog->view.role == ROLE_FOLLOWER)
         for (size_t i = 0; i < replog->npeers; i++)
-            if (replog->peers[i].contact.process == replog->view.leader)
+            if (replog->peers[i].contact.process == replog->view.leader &&
+                replog->peers[i].contact.status.view_number <= replog->view.number)
                 return replog->peers[i].contact.echoed_at + KAP_LEASE_NS;
     if (replog->view.role != ROLE_LEADER || view_delivery_delay_ns(replog) == INT64_MAX)
         return 0;
@@ -615,6 +617,8 @@ void kap_replog_load_state(struct kap_replog *replog, const struct kap_replog_ev
     replog->io.state_set(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob);
     aq->index = replog->log.nterms ? KAP_MIN(index, replog->log.last + 1)
                                    : 0; /* Data of earlier formats have no log indexes. */
+    /* The deliveries are not stored, so the event may have been delivered. */
+    aq->delivered_index = aq->index <= replog->log.last ? aq->index : 0;
     aq->time_ns = latest->time_ns;
     aq->output_id = (struct output_id){ latest->time_ns, 1 };
 }

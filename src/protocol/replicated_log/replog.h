@@ -191,9 +191,7 @@ struct kap_replog_merge {
     bool is_newer;
     /* The leader has changed the state too since the two logs diverged, or has delivered one of its events. */
     bool both_changed;
-    /* The joining member has not restarted, and has delivered an event of this alert since the logs diverged. */
-    bool has_delivered;
-    /* Whether the joining member, even before a restart, and whether the leader have delivered such an event. */
+    /* Whether the joining member, and whether the leader, may have delivered an event of this alert since then. */
     bool has_member_sent, has_leader_sent;
 };
 
@@ -247,6 +245,9 @@ struct kap_replog_io {
     bool (*is_refuted)(void *ctx, const struct kap_replog_event *ev);
     /* Returns whether the state knows of a receiver that may have the open alert. It is needed with `is_refuted`. */
     bool (*may_have_arrived)(void *ctx, struct kap_str topic, struct kap_str id);
+    /* Optional. An attempt outlasts this member's lead. The driver calls kap_replog_note_late() for the alerts that the
+     * event combines. */
+    void (*note_running_attempt)(void *ctx, const struct kap_replog_event *ev);
     /* Returns whether the handler succeeds even on a machine without a network. Its deliveries in a partition do not
      * keep the losing side from withdrawing an alert. If the callback is NULL, none does. */
     bool (*is_local)(void *ctx, struct kap_str topic, struct kap_str handler);

@@ -92,12 +92,8 @@ static bool is_muted(const struct kap_replog *replog, const struct alert_queue *
 static void send_state(struct kap_replog *replog, struct peer *to, const struct alert_queue *aq)
 {
     const uint64_t common_index = to->sync.common_index, partition_index = sync_partition_index(replog, common_index);
-    /* After a restart the deliveries are not known, so any event that this side logged in the partition may have been
-     * delivered. */
     const bool was_delivered = (aq->delivered_index >= partition_index && !aq->was_sent_before_view) ||
-                               (aq->was_sent_late && !to->sync.is_from_leader) ||
-                               (replog->log.is_restarted && aq->index >= partition_index &&
-                                aq->index <= replog->log.last);
+                               (aq->was_sent_late && !to->sync.is_from_leader);
     /* The result of a delivery is part of the state, so the leader sends the state for that too. */
     const bool has_result = to->sync.is_from_leader && replog->io.delivery_ended && aq->delivered_index > common_index;
     if (aq->index <= common_index && !was_delivered && !has_result && common_index > 0) {

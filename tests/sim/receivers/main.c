@@ -215,10 +215,12 @@ static void play_action(struct site *s, struct kap_random *r, enum alert alert)
 static void play_run(struct kap_random *r, struct site_options options)
 {
     static const int sizes[] = { 1, 2, 3, 3 };
-    options.nmembers = sizes[choose_below(r, KAP_COUNT(sizes))];
+    const int size = sizes[choose_below(r, KAP_COUNT(sizes))];
+    options.nmembers = options.is_harsh ? KAP_MAX(size, 2) : size;
     options.receivers |= 1 + (unsigned)choose_below(r, (1 << TEAMS) - 1);
     options.has_reminders = choose_below(r, 3) == 0;
-    const int nsteps = 300 + choose_below(r, 1500), nfaults = 1 + choose_below(r, FAULTS_MAX);
+    const int nsteps = 300 + choose_below(r, options.is_harsh ? 600 : 1500);
+    const int nfaults = options.is_harsh ? FAULTS_MAX : 1 + choose_below(r, FAULTS_MAX);
     const int first_alert = choose_below(r, ALERTS), nalerts = 1 + choose_below(r, ALERTS);
     struct fault faults[FAULTS_MAX];
     for (int i = 0; i < nfaults; i++)
@@ -232,7 +234,7 @@ static void play_run(struct kap_random *r, struct site_options options)
         for (const struct fault *f = faults; f < faults + nfaults; f++)
             if (step == f->from || step == f->until)
                 change_fault(s, f, step == f->from ? 1 : -1);
-        if (choose_below(r, 30) == 0)
+        if (choose_below(r, options.is_harsh ? 12 : 30) == 0)
             play_action(s, r, (enum alert)((first_alert + choose_below(r, nalerts)) % ALERTS));
         sim_run(s->sim, 100 * KAP_MS);
     }
@@ -247,6 +249,11 @@ static void play_run(struct kap_random *r, struct site_options options)
 static void play_random_run(struct kap_random *r)
 {
     play_run(r, (struct site_options){ 0 });
+}
+
+static void play_harsh_run(struct kap_random *r)
+{
+    play_run(r, (struct site_options){ .is_harsh = true });
 }
 
 static void play_run_with_teams(struct kap_random *r)
@@ -273,6 +280,11 @@ TEST(random_runs_without_a_wakeup)
 TEST(random_runs)
 {
     for_seeds(100, play_random_run);
+}
+
+TEST(harsh_random_runs)
+{
+    for_seeds(30, play_harsh_run);
 }
 
 TEST(random_runs_with_teams)
@@ -354,6 +366,36 @@ TEST(what_may_have_arrived_is_corrected)
     static const uint64_t seeds[] = { 1000458, 1002357, 1004286, 1005530, 1005674, 1008392 };
     for (size_t i = 0; i < KAP_COUNT(seeds); i++)
         play_seed(seeds[i], (struct site_options){ 0 });
+}
+
+/* A page arrives after its entry has gone, a person's recovery is refused or was sent by the other side, a removed
+ * follower sends what it was delegated, and a posted alert is merged without its row. */
+TEST(people_and_sources_are_right_after_overlapping_faults)
+{
+    static const uint64_t seeds[] = { 1007998, 1012061, 3003731, 5006679, 5021992 };
+    for (size_t i = 0; i < KAP_COUNT(seeds); i++)
+        play_seed(seeds[i], (struct site_options){ 0 });
+}
+
+/* The alert that has acknowledged the incident has ended, a kill has lost the record of that, or the other side has
+ * closed the incident. */
+TEST(a_shared_incident_pages_for_its_next_alert)
+{
+    static const uint64_t seeds[] = { 5007311, 5009591, 5019149, 5020034, 5024190, 5026114, 5032113 };
+    for (size_t i = 0; i < KAP_COUNT(seeds); i++)
+        play_seed(seeds[i], (struct site_options){ 0 });
+    play_seed(6002812, (struct site_options){ .is_harsh = true });
+    play_seed(7000746, (struct site_options){ .receivers = 1 << TEAMS });
+}
+
+/* A member has sent a false alert and was restarted since, or its message still awaits a response at the merge. */
+TEST(what_one_side_has_sent_gets_its_recovery)
+{
+    static const uint64_t seeds[] = { 5002561, 5025481, 5031701, 5033372, 5035471 };
+    for (size_t i = 0; i < KAP_COUNT(seeds); i++)
+        play_seed(seeds[i], (struct site_options){ 0 });
+    play_seed(6000437, (struct site_options){ .is_harsh = true });
+    play_seed(6002584, (struct site_options){ .is_harsh = true });
 }
 
 int main(int argc, char **argv)

@@ -91,6 +91,8 @@ struct site_options {
     bool combines_messages;
     /* The clocks of all members step either way, and are corrected. Those of the sources stay right. */
     bool has_clock_steps;
+    /* A cluster gets all faults and more actions within a shorter time, so that more of them overlap. */
+    bool is_harsh;
     /* Bits of the wake-ups that do nothing (wakeups.h). Notifications may then be late, but none may be lost. */
     unsigned long long removed_wakeups;
 };

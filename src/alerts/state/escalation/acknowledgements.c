@@ -85,7 +85,7 @@ static void add_entries(struct incident *in, struct kap_active_alert *o, const s
 }
 
 /* Returns the incident of the row's entry. The service has one for an address and a key, whichever rows and handlers
- * report it. That includes a row whose recovery is still due. */
+ * report it. That includes an ended row, whose recovery may be due or have been refused. */
 static struct incident find_incident(const struct kap_topics *ts, struct kap_active_alert *o,
                                      const struct kap_nflog_entry *r)
 {
@@ -94,7 +94,7 @@ static struct incident find_incident(const struct kap_topics *ts, struct kap_act
     struct incident ret = { 0 };
     add_entries(&ret, o, r);
     for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));)
-        if (other != o && !other->is_ended && kap_str_eq(kap_state_id(other->state), id))
+        if (other != o && kap_str_eq(kap_state_id(other->state), id))
             add_entries(&ret, other, r);
     return ret;
 }
@@ -279,8 +279,18 @@ static void end_acknowledgement(struct kap_reconcile *v, struct kap_nflog_entry 
     kap_reconcile_again(v, v->now_ns);
 }
 
+void kap_acknowledgement_inherit(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
+{
+    for (struct kap_nflog_entry *r = o->nflog; o->has_pinned && r && r < o->nflog + o->nflog_count; r++)
+        if ((!ts->table.is_leader || r->queued_ns < ts->table.inherited_until_ns) && r->destination.options &&
+            r->incident == KAP_INCIDENT_PAGING && kap_nflog_is_open(r) &&
+            kap_nflog_is_acknowledged(ts, o, r, wall_ns) && kap_nflog_has_incidents(ts, r, NULL))
+            kap_nflog_set_incident(r, KAP_INCIDENT_STALE);
+}
+
 void kap_acknowledgement_prepare(struct kap_reconcile *v)
 {
+    kap_acknowledgement_inherit(v->ts, v->alert, v->now_ns);
     for (const struct kap_nflog_entry *r = v->alert->nflog; r && r < v->alert->nflog + v->alert->nflog_count; r++) {
         if (!is_in_doubt(r) || r->result == KAP_RESULT_REFUSED || v->alert->is_ended || !r->destination.options ||
             kap_nflog_is_grouped(v->alert, r) || !kap_nflog_has_incidents(v->ts, r, NULL))
@@ -328,6 +338,7 @@ void kap_incident_note_result(struct kap_topics *ts, struct kap_active_alert *o,
         if (n->result == KAP_RESULT_REFUSED ||
             !(kap_rows_are_parts(o, m->alert) || kap_nflog_has_incidents(ts, r, NULL)))
             continue;
+        const struct kap_nflog_entry before = *m->entry;
         if (is_open && is_acknowledgement && is_success != (m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED))
             kap_nflog_doubt_acknowledgement(m->entry);
         if (!is_acknowledgement && is_success && r->incident == KAP_INCIDENT_PAGING)
@@ -335,6 +346,8 @@ void kap_incident_note_result(struct kap_topics *ts, struct kap_active_alert *o,
         if (is_open && !is_acknowledgement && is_success && n->level == KAP_LEVEL_OK &&
             !kap_rows_are_mirrors(ts, o, m->alert))
             kap_nflog_make_due_again(m->entry);
+        m->alert->has_unlogged_change |= ts->table.is_leader && (m->entry->incident != before.incident ||
+                                                                 m->entry->is_due_again != before.is_due_again);
         kap_row_note_change(ts, m->alert);
     }
     kap_free(in.v);
@@ -378,8 +391,10 @@ static bool is_acknowledged_at_service(const struct incident *in)
     for (const struct kap_group_member *m = in->v; m < in->v + in->n; m++) {
         if (is_in_doubt(m->entry) || m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED)
             return true;
-        was_replaced |= kap_nflog_is_open(m->entry) && m->entry->confirmed_level != KAP_LEVEL_OK && !pages_nobody(m);
-        has_stopped |= pages_nobody(m) && (kap_nflog_may_be_open(m->entry) || kap_nflog_is_pending(m->entry));
+        const bool is_surely_open = !(kap_nflog_get_known_levels(m->entry) & 1U << KAP_LEVEL_OK);
+        was_replaced |= kap_nflog_is_open(m->entry) && is_surely_open && !pages_nobody(m);
+        has_stopped |= m->entry->incident != KAP_INCIDENT_PAGING ||
+                       (pages_nobody(m) && (kap_nflog_may_be_open(m->entry) || kap_nflog_is_pending(m->entry)));
     }
     return has_stopped && !was_replaced;
 }

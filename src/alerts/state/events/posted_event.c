@@ -80,6 +80,13 @@ void kap_posted_event_set_fields(struct kap_event *ev, json_t *alert)
     ev->rows[ev->nrows++] = kap_row_from_point(&p);
 }
 
+int64_t kap_posted_event_get_end(const struct kap_event *ev, int64_t default_ns)
+{
+    int64_t ends_ns;
+    return kap_time_parse_rfc3339(kap_labels_find_annotation(ev, "endsAt"), &ends_ns, NULL) == KAP_OK ? ends_ns
+                                                                                                      : default_ns;
+}
+
 bool kap_posted_event_set_annotation(struct kap_event *ev, struct kap_str name, struct kap_str text)
 {
     json_t *annotations = json_object();

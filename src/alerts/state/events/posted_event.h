@@ -26,6 +26,8 @@ void kap_posted_event_set_labels(struct kap_event *ev, json_t *labels);
 /* Sets the fields of an event from an alert in Alertmanager's JSON: its annotations, and generatorURL and endsAt unless
  * an annotation has that name. Also adds the event's data row. */
 void kap_posted_event_set_fields(struct kap_event *ev, json_t *alert);
+/* Returns the `endsAt` of a posted alert's event, or `default_ns` if it has none. */
+int64_t kap_posted_event_get_end(const struct kap_event *ev, int64_t default_ns);
 /* Sets one annotation of an event that nobody else uses yet, and with it the message and the details. Returns false,
  * and changes nothing, if the annotation has that text already. */
 bool kap_posted_event_set_annotation(struct kap_event *ev, struct kap_str name, struct kap_str text);

@@ -46,6 +46,8 @@ struct flush {
     bool is_pinned, is_on, has_news;
     /* The incident is acknowledged at the service, so the message has to replace it. */
     bool is_acknowledged;
+    /* The other side of a partition may have closed the incident for an alert that has ended. */
+    bool may_be_closed;
     /* The destination regards one of the withheld alerts as open. */
     bool has_withheld_open;
     /* A firing alert is still being evaluated, so the message may be repeated (evaluations.h). */
@@ -139,6 +141,7 @@ static void assign_role(struct flush *f, size_t i)
     f->counts[role]++;
     f->has_news |= role == ACKNOWLEDGED ? m->entry->is_due_again
                                         : (role == FIRING || role == ENDED) && kap_group_member_has_news(m);
+    f->may_be_closed |= f->is_pinned && role == ENDED && m->entry->is_due_again;
     f->is_acknowledged |= m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED;
     f->has_withheld_open |= (role == WITHHELD || role == ACKNOWLEDGED) &&
                             (f->is_pinned ? may_be_open_there(m->entry)
@@ -259,7 +262,7 @@ static void send_message(const struct flush *f)
 }
 
 /* Updates the members that no message lists. Ended ones count as up to date. A withheld alert becomes uncertain if a
- * message omits it and the destination is not pinned, so that it has news later. */
+ * message omits it and the destination is not pinned, or if its incident may be closed. So it has news later. */
 static void update_unlisted(const struct flush *f, bool sends)
 {
     for (size_t i = 0; i < f->g->n; i++) {
@@ -267,7 +270,7 @@ static void update_unlisted(const struct flush *f, bool sends)
         const enum role role = f->roles[i];
         if (role == SKIPPED || (!sends && (role == ENDED || role == BRIEF)))
             kap_nflog_note_skipped(m->entry, m->alert->level);
-        else if (sends && role == WITHHELD && !f->is_pinned && kap_nflog_is_open(m->entry) &&
+        else if ((sends ? !f->is_pinned : f->may_be_closed) && role == WITHHELD && kap_nflog_is_open(m->entry) &&
                  !kap_nflog_is_uncertain(m->entry))
             kap_nflog_make_due_again(m->entry);
         else if (sends && role == WITHHELD && m->entry->incident != KAP_INCIDENT_PAGING && f->is_pinned)

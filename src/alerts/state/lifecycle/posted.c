@@ -40,9 +40,7 @@ static int64_t get_latest_arrival(const struct kap_topics *ts, const struct kap_
 int64_t kap_posted_read_stated_end(struct kap_topics *ts, const struct kap_active_alert *o)
 {
     struct kap_event *ev = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
-    int64_t ends_ns;
-    if (kap_time_parse_rfc3339(kap_labels_find_annotation(ev, "endsAt"), &ends_ns, NULL) != KAP_OK)
-        ends_ns = INT64_MAX;
+    const int64_t ends_ns = kap_posted_event_get_end(ev, INT64_MAX);
     kap_event_unref(ev);
     return ends_ns;
 }

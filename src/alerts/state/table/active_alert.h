@@ -200,6 +200,8 @@ struct kap_active_alert {
     bool is_storm_acknowledged;
     /* Only the sweep has set the row's timer (reconcile.c). */
     bool is_swept;
+    /* The result of another row has changed an entry, which has to be logged and stored when the row is reconciled. */
+    bool has_unlogged_change;
 };
 
 /* Returns an empty active alert with the level OK. The caller owns it. */
@@ -253,6 +255,8 @@ struct kap_merged_side {
     const struct kap_active_alert *alert;
     /* It has sent a notification for the row since both versions were equal. */
     bool has_sent;
+    /* It has the leader, and so still sends what it has queued. */
+    bool leads;
 };
 
 /* Merges the notification log, the timestamps and the escalations of two versions of a row that have both changed

@@ -105,6 +105,8 @@ static void pass_page_on(struct kap_reconcile *v, struct kap_nflog_entry *r, str
         kap_nflog_copy(theirs, r);
     else if (kap_nflog_is_uncertain(r))
         kap_nflog_make_due_again(theirs);
+    if (!kap_nflog_get_open_levels(theirs))
+        kap_nflog_note_possible_levels(theirs, kap_nflog_get_open_levels(r));
     kap_nflog_note_skipped(r, KAP_LEVEL_OK);
     kap_row_note_change(v->ts, part);
     kap_effects_add_change(v->ts, v->effects, part);

@@ -14,8 +14,14 @@ static const struct kap_sym *get_definition(const struct kap_active_alert *o, co
     return h && h->type->has_account_wide_keys ? kap_destination_pin(h, NULL).options : r->destination.options;
 }
 
-static bool has_account_wide_keys(const struct kap_topics *ts, const struct kap_sym *definition)
+/* Returns whether the entry uses the plain key at a service whose keys apply to a whole account. */
+static bool has_plain_key(const struct kap_topics *ts, const struct kap_active_alert *o,
+                          const struct kap_nflog_entry *r)
 {
+    const struct kap_sym *definition = get_definition(o, r);
+    const struct kap_incident_key key = kap_nflog_get_key(r);
+    if (!definition || (key.suffix && !key.has_plain_too) || kap_nflog_is_grouped(o, r))
+        return false;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     const struct kap_handler_type *type = kap_topics_find_type(ts, kap_destination_kind(definition, arena));
     return type && type->has_account_wide_keys;
@@ -45,13 +51,11 @@ static void search_row(struct search *s, const struct kap_active_alert *o)
         const struct kap_nflog_entry *r = &o->nflog[i];
         if (r == s->own || !may_use_key(r) || kap_nflog_is_grouped(o, r))
             continue;
-        const struct kap_sym *definition = get_definition(o, r);
-        const struct kap_incident_key key = kap_nflog_get_key(r);
         if (s->own && r->destination.address == s->own->destination.address &&
-            kap_destinations_have_same_api_key(definition, s->definition))
+            kap_destinations_have_same_api_key(get_definition(o, r), s->definition))
             s->sharer = r;
-        else if (definition && (!key.suffix || key.has_plain_too))
-            s->is_plain_taken |= has_account_wide_keys(s->ts, definition);
+        else
+            s->is_plain_taken |= has_plain_key(s->ts, o, r);
     }
 }
 
@@ -94,6 +98,26 @@ bool kap_incident_key_is_taken(const struct kap_topics *ts, struct kap_str id, c
     if (h->type->has_account_wide_keys)
         search_rows(&s, id, NULL);
     return s.is_plain_taken;
+}
+
+void kap_incident_key_note_recovery(struct kap_topics *ts, const struct kap_active_alert *o,
+                                    const struct kap_nflog_entry *closed)
+{
+    const struct kap_str id = kap_state_id(o->state);
+    struct kap_active_alert *other;
+    for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));) {
+        if (other->level == KAP_LEVEL_OK || !kap_str_eq(kap_state_id(other->state), id) ||
+            !has_plain_key(ts, o, closed))
+            continue;
+        for (struct kap_nflog_entry *r = other->nflog; r < other->nflog + other->nflog_count; r++) {
+            if (other == o || !kap_nflog_is_open(r) || !has_plain_key(ts, other, r) ||
+                kap_rows_are_mirrors(ts, o, other))
+                continue;
+            kap_nflog_make_due_again(r);
+            other->has_unlogged_change = ts->table.is_leader;
+            kap_row_set_timer(ts, other, 0);
+        }
+    }
 }
 
 struct kap_incident_key kap_incident_key_find(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)

@@ -27,5 +27,9 @@ bool kap_incident_key_is_taken(const struct kap_topics *ts, struct kap_str id, c
  * without the lock. */
 struct kap_incident_key kap_incident_key_find(struct kap_topics *ts, const struct kap_event *ev,
                                               struct kap_str handler);
+/* Makes the open alerts due again whose incident this successful recovery may have closed. Both sides of a partition
+ * may have given the plain key to different responders. The caller holds the lock. */
+void kap_incident_key_note_recovery(struct kap_topics *ts, const struct kap_active_alert *o,
+                                    const struct kap_nflog_entry *closed);
 
 #endif

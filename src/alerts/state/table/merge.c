@@ -23,7 +23,7 @@ static void unite_keys(struct kap_nflog_entry *entry, const struct kap_nflog_ent
 /* One side's entry for a destination. It is empty if that side has none. */
 struct side {
     struct kap_nflog_entry entry;
-    bool has_sent;
+    bool has_sent, leads;
 };
 
 /* Returns whether the request of `a` counts as the latest. What a side has only queued cannot have overtaken what the
@@ -39,22 +39,17 @@ static bool is_later(const struct side *a, const struct side *b)
     return (was_overtaken ? older : newer) == a;
 }
 
-/* Returns the bits of the levels that the side may have left at the destination. What a side knew before the partition
- * is outdated by the results of the other, unless it has sent something itself. */
-static unsigned get_left_levels(const struct side *s)
-{
-    return s->has_sent ? kap_nflog_get_known_levels(&s->entry) : s->entry.possible_levels;
-}
-
-/* The destination may have what either side has left there, since the order of arrivals is unknown. */
+/* The destination may have what either side has left there, since the order of arrivals is unknown. Only a success of
+ * the later side outdates what the other one knew before the partition. */
 static void merge_entry(struct kap_nflog_entry *entry, struct side ours, struct side theirs)
 {
     const bool is_theirs_later = is_later(&theirs, &ours);
     const struct side *later = is_theirs_later ? &theirs : &ours, *earlier = is_theirs_later ? &ours : &theirs;
     const struct kap_nflog_entry *other = &earlier->entry;
     kap_nflog_copy(entry, &later->entry);
-    kap_nflog_note_possible_levels(entry, get_left_levels(earlier));
-    if (kap_nflog_is_pending(other) && (earlier->has_sent || kap_nflog_is_pending(entry)))
+    const bool is_outdated = !earlier->has_sent && entry->result == KAP_RESULT_SENT;
+    kap_nflog_note_possible_levels(entry, is_outdated ? other->possible_levels : kap_nflog_get_known_levels(other));
+    if (kap_nflog_is_pending(other) && (earlier->has_sent || earlier->leads || kap_nflog_is_pending(entry)))
         kap_nflog_note_possible_levels(entry, 1U << other->requested_level);
     /* An acknowledgement counts from its request, which the merge may drop, and which one side may have undone. */
     const bool may_be_undone = entry->incident == KAP_INCIDENT_ACKNOWLEDGED && (ours.has_sent || theirs.has_sent) &&
@@ -64,15 +59,15 @@ static void merge_entry(struct kap_nflog_entry *entry, struct side ours, struct 
     unite_keys(entry, &ours.entry, &theirs.entry);
 }
 
-/* Returns the side's entry for the destination of `like`. A side that has sent something and has no entry for a handler
- * may have sent it the recovery. A person without an entry was not paged. */
-static struct side find_side(struct kap_merged_side s, const struct kap_nflog_entry *like)
+/* Returns the side with its entry `own`, which may be NULL. A side that has sent something and lacks the entry may have
+ * sent the recovery. For a person, that can only have happened in an episode before the side's present one. */
+static struct side make_side(struct kap_merged_side s, const struct kap_nflog_entry *own,
+                             const struct kap_nflog_entry *other)
 {
-    const struct kap_nflog_entry *entry = s.alert ? kap_nflog_find(s.alert, like->handler, like->destination.address)
-                                                  : NULL;
-    if (entry)
-        return (struct side){ *entry, s.has_sent };
-    return (struct side){ .has_sent = s.has_sent && !kap_is_contact(kap_sym_str(like->handler)) };
+    if (own)
+        return (struct side){ *own, s.has_sent, s.leads };
+    return (struct side){ .has_sent = s.has_sent && (!kap_is_contact(kap_sym_str(other->handler)) ||
+                                                     (s.alert && s.alert->timestamps.began_ns > other->queued_ns)) };
 }
 
 /* Returns whether escalation `a` is ahead of `b`: in a later round, at a later step, or begun earlier. */
@@ -163,8 +158,13 @@ void kap_active_alert_merge(struct kap_active_alert *alert, bool has_sent, struc
     add_missing_entries(alert, other.alert);
     for (size_t i = 0; i < alert->nflog_count; i++) {
         struct kap_nflog_entry *entry = &alert->nflog[i];
-        merge_entry(entry, find_side((struct kap_merged_side){ i < nown ? alert : NULL, has_sent }, entry),
-                    find_side(other, entry));
+        const struct kap_nflog_entry *theirs = other.alert ? kap_nflog_find(other.alert, entry->handler,
+                                                                            entry->destination.address)
+                                                           : NULL;
+        merge_entry(
+            entry,
+            make_side((struct kap_merged_side){ alert, has_sent, !other.leads }, i < nown ? entry : NULL, theirs),
+            make_side(other, theirs, entry));
         if (i >= nown && kap_is_contact(kap_sym_str(entry->handler)) && alert->level != KAP_LEVEL_OK &&
             !is_same_episode(alert, other.alert))
             kap_nflog_note_lost_request(entry);

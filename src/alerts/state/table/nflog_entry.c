@@ -214,7 +214,8 @@ static void confirm_level(struct kap_nflog_entry *entry, enum kap_level level)
     entry->is_skipped &= kap_nflog_is_pending(entry) || level == entry->confirmed_level;
     entry->confirmed_level = level;
     entry->possible_levels = 0;
-    if (entry->incident == KAP_INCIDENT_STALE || level == KAP_LEVEL_OK)
+    /* A doubt that has arisen since the request was made remains. */
+    if ((entry->incident == KAP_INCIDENT_STALE && !entry->is_due_again) || level == KAP_LEVEL_OK)
         entry->incident = KAP_INCIDENT_PAGING;
 }
 

@@ -10,12 +10,12 @@
  * Loading a row of version 2 rebuilds its active alert from the event. */
 #include "alerts/state/table/packed_row.h"
 
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/table/encoding.h"
 #include "alerts/state/table/table_internal.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
-#include "base/time/gotime.h"
 
 /* The versions of a row that has only its event, of a complete row, and of one with a thread. */
 enum { EVENT_ONLY_VERSION = 2, ROW_VERSION = 3, THREAD_VERSION = 4 };
@@ -130,16 +130,6 @@ struct kap_state *kap_alert_table_put_row(struct kap_topics *ts, struct kap_topi
     return st;
 }
 
-/* Returns the `endsAt` of a posted alert's event. Without one it returns 1, which means that the alert has expired. */
-static int64_t get_posted_end(const struct kap_event *ev)
-{
-    int64_t ends_ns = 1;
-    for (size_t i = 0; i < ev->nfields; i++)
-        if (kap_str_is(kap_sym_str(ev->fields[i].key), "endsAt") && ev->fields[i].v.type == KAP_STRING)
-            (void)kap_time_parse_rfc3339(ev->fields[i].v.s, &ends_ns, NULL);
-    return KAP_MAX(ends_ns, 1);
-}
-
 /* Updates a row from its event alone, without deciding about notifications. Its handlers are assumed to have been sent
  * that event, and the times of its changes are those of the data. It is unknown when an alert that is new here began,
  * so it gets the earliest possible start, and existing acknowledgements apply to it. */
@@ -167,8 +157,9 @@ static void rebuild_from_event(struct kap_topics *ts, struct kap_topic *t, struc
     }
     kap_sources_apply_event(ts, o, ev, at_ns);
     o->timestamps.began_ns = is_new ? 1 : o->timestamps.began_ns;
-    if (o->nsources && o->sources[0].expires_ns)
-        o->sources[0].expires_ns = get_posted_end(ev);
+    const int64_t ends_ns = kap_posted_event_get_end(ev, 1);
+    if (o->nsources && o->sources[0].expires_ns) /* The time 1 means that the alert has expired. */
+        o->sources[0].expires_ns = KAP_MAX(ends_ns, 1);
     o->is_nflog_assumed = !is_ok || is_recovery_due || !is_new;
     o->assumed_level = is_ok && !is_recovery_due ? KAP_LEVEL_OK : sent;
     kap_row_note_change(ts, o);
@@ -318,10 +309,12 @@ static void merge_with_state(struct loading *l, struct kap_state *st, struct kap
         return;
     struct kap_active_alert *o = l->alert ? kap_row_ensure_active_alert(ts, l->t, st, l->alert->rule)
                                           : st->active_alert;
+    if (kap_alert_timestamps_latest(&o->timestamps) == 0) /* It is new, and has to stay for a refused recovery. */
+        o->timestamps.reached_ns[KAP_LEVEL_OK] = kap_clock_wall(ts->opts.clock);
     if (how.both_changed)
         kap_active_alert_merge(
             o, how.is_newer ? how.have_they_sent : how.have_we_sent,
-            (struct kap_merged_side){ l->alert, how.is_newer ? how.have_we_sent : how.have_they_sent });
+            (struct kap_merged_side){ l->alert, how.is_newer ? how.have_we_sent : how.have_they_sent, how.is_newer });
     else if (l->alert)
         kap_active_alert_follow(o, l->alert);
     kap_row_note_change(ts, o);
@@ -335,7 +328,7 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
     struct loading l = { .ts = ts };
     const bool is_known = kap_topics_pack_row(ts, row, &ours);
     /* A row that this side has deleted stays deleted, unless its receivers still need its recovery. */
-    if (!is_known && !how.is_newer && !how.has_delivered)
+    if (!is_known && !how.is_newer && !how.have_they_sent)
         return packed.n > 0;
     if (kap_str_eq(kap_buf_str(&ours), packed) || !begin_loading(&l, row, packed))
         return false;

@@ -210,21 +210,24 @@ static void log_decisions(struct kap_reconcile *v)
     encode_decisions(v->alert, &ts->table.after);
     if (is_logged)
         kap_row_note_change(ts, v->alert);
-    else if (!kap_str_eq(kap_buf_str(&ts->table.before), kap_buf_str(&ts->table.after)))
+    else if (v->alert->has_unlogged_change ||
+             !kap_str_eq(kap_buf_str(&ts->table.before), kap_buf_str(&ts->table.after)))
         kap_effects_add_change(ts, v->effects, v->alert);
+    v->alert->has_unlogged_change = false;
 }
 
 /* Reconciles one row, and sets its timer for the next time that something may be due. */
 static void reconcile_row(struct kap_reconcile *v)
 {
     kap_row_cancel_timer(v->ts, v->alert);
+    encode_decisions(v->alert, &v->ts->table.before);
+    kap_due_detect_lost_requests(v);
     if (kap_absence_defers_row(v)) {
+        log_decisions(v);
         kap_groups_index_open_incidents(v);
         kap_row_set_timer(v->ts, v->alert, v->now_ns + KAP_S);
         return;
     }
-    encode_decisions(v->alert, &v->ts->table.before);
-    kap_due_detect_lost_requests(v);
     kap_clock_steps_limit_row(v->alert, v->now_ns);
     if (v->alert->is_nflog_assumed)
         kap_due_assume_nflog(v);

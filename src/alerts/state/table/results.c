@@ -6,6 +6,7 @@
 #include "alerts/state/escalation/contacts.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/table/encoding.h"
+#include "alerts/state/table/incident_keys.h"
 #include "base/memory/mem.h"
 
 uint32_t kap_notification_tag(int64_t time_ns, enum kap_level level, uint32_t nth)
@@ -68,6 +69,10 @@ bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notificati
     const struct kap_state *st = t ? kap_state_find(t, n->row.id) : NULL;
     struct kap_active_alert *o = st ? st->active_alert : NULL;
     struct kap_nflog_entry *r = o ? kap_nflog_find_for_result(o, n) : NULL;
+    /* A page may arrive after its row has begun a new episode without the entry. The person is owed a recovery. */
+    if (o && !r && kap_is_contact(n->handler) && n->result == KAP_RESULT_SENT && n->level != KAP_LEVEL_OK &&
+        n->tag != KAP_TAG_ACKNOWLEDGEMENT)
+        r = kap_nflog_add(o, kap_sym(n->handler), (struct kap_destination){ 0 });
     const bool is_list_changed = r && kap_nflog_note_listed_result(r, n, o->level);
     if (t && kap_is_contact(n->handler))
         kap_contacts_note_attempt(ts, t, n);
@@ -80,6 +85,8 @@ bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notificati
         kap_row_note_change(ts, o);
         if (r->destination.options && n->result != KAP_RESULT_RETRYING && !kap_nflog_is_grouped(o, r))
             kap_incident_note_result(ts, o, r, n);
+        if (r->destination.options && n->result == KAP_RESULT_SENT && n->level == KAP_LEVEL_OK)
+            kap_incident_key_note_recovery(ts, o, r);
     }
     if (o && may_have_lost_delivery(ts, o))
         kap_row_set_timer(ts, o, 0);

@@ -7,6 +7,7 @@
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/state/events/posted_event.h"
+#include "alerts/state/lifecycle/absence.h"
 #include "alerts/state/lifecycle/evaluators.h"
 #include "alerts/state/lifecycle/forwarded.h"
 #include "alerts/state/lifecycle/retirements.h"
@@ -135,6 +136,18 @@ static int64_t get_alert_start(const struct kap_event *ev)
                                                                             : ev->time_ns;
 }
 
+/* Returns the expiry of the firing that a posted event opens. An event from the other side of a partition may be past
+ * its end, so its sender gets time to repeat the alert. */
+static int64_t get_first_expiry(const struct kap_event *ev, int64_t wall_ns)
+{
+    if (ev->publish_count)
+        return wall_ns + KAP_POSTED_LIFETIME_NS;
+    if (kap_event_is_open_ended(ev))
+        return KAP_NO_EXPIRY_NS;
+    const int64_t ends_ns = kap_posted_event_get_end(ev, wall_ns + KAP_POSTED_LIFETIME_NS);
+    return KAP_MAX(ends_ns, wall_ns + KAP_REPOST_GRACE_NS);
+}
+
 /* Applies a posted event to the sources. Such events open and close the row, or raise the level of an open-ended alert.
  * posted.c changes the firings in between. All former firings are dropped, except some recently resolved ones. The
  * firing that opens the row becomes its first source. */
@@ -154,9 +167,7 @@ static void apply_posted_event(struct kap_topics *ts, struct kap_active_alert *o
     memmove(o->sources + 1, o->sources, (o->nsources - 1) * sizeof *o->sources);
     o->sources[0] = (struct kap_alert_source){ .rule = ev->rule,
                                                .time_ns = is_open_ended ? 0 : get_alert_start(ev),
-                                               .expires_ns = is_open_ended && !ev->publish_count
-                                                                 ? KAP_NO_EXPIRY_NS
-                                                                 : wall_ns + KAP_POSTED_LIFETIME_NS,
+                                               .expires_ns = get_first_expiry(ev, wall_ns),
                                                .level = ev->level,
                                                .key = 1 };
 }

@@ -341,8 +341,10 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
     }
     if (old && old->active_alert && old->active_alert->is_nflog_assumed)
         create_assumed_nflog(ts, old->active_alert, wall_ns);
-    if (old && old->active_alert)
+    if (old && old->active_alert) {
+        kap_acknowledgement_inherit(ts, old->active_alert, wall_ns);
         kap_brief_alerts_decide_pages(ts, old->active_alert, ev, wall_ns);
+    }
     ev->rule = kap_alert_table_get_rule(e.topic, ev);
     const struct applied a = set_state(ts, e.topic, old, ev, wall_ns, now_ns);
     struct kap_active_alert *o = e.row.alert = a.state->active_alert;

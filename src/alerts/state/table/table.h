@@ -236,10 +236,9 @@ void kap_topics_pack_open_rows(struct kap_topics *ts,
 void kap_topics_load_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed, bool from_disk);
 /* How a row from the other side of a partition relates to this side's row. */
 struct kap_row_merge {
-    bool is_newer;      /* The other side's row has the later event. */
-    bool both_changed;  /* This side has changed the row too. */
-    bool has_delivered; /* The other side sent a notification for the row during the partition. */
-    /* Whether the other side did so, even before a restart, and whether this side did. */
+    bool is_newer;     /* The other side's row has the later event. */
+    bool both_changed; /* This side has changed the row too. */
+    /* Whether the other side, and whether this side, may have sent a notification for the row in the partition. */
     bool have_they_sent, have_we_sent;
 };
 /* Merges the packed row from the other side of a partition into the table. Returns false if the other side needs no

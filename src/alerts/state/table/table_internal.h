@@ -270,6 +270,8 @@ void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap
 /* --- acknowledgements.c: passing acknowledgements on to services such as PagerDuty --- */
 /* Returns whether the handler is sent a notification when an alert is acknowledged. */
 bool kap_handler_takes_acknowledgements(const struct kap_handler *h);
+/* Records that a former leader or process may have passed the row's acknowledgement on, and not have stored that. */
+void kap_acknowledgement_inherit(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns);
 /* Makes all alerts of an incident due if this row doubts that it pages. Call it before anything is sent. */
 void kap_acknowledgement_prepare(struct kap_reconcile *v);
 /* Sends the row's acknowledgement to the destinations that lack it. Call it after kap_escalation_reconcile(). */

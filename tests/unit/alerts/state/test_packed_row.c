@@ -152,7 +152,7 @@ static bool merge_as(struct world *w, const struct world *other, struct kap_row_
 
 static bool merge(struct world *w, const struct world *other, bool is_newer, bool both_changed)
 {
-    return merge_as(w, other, (struct kap_row_merge){ is_newer, both_changed, true, true, both_changed });
+    return merge_as(w, other, (struct kap_row_merge){ is_newer, both_changed, true, both_changed });
 }
 
 WORLD_TEST(what_only_the_other_side_has_done_is_not_done_again)
@@ -266,8 +266,8 @@ static void merge_and_repeat(struct world *w, const struct world *other)
     kap_buf_reset(&w->sent);
     w->now_ns = other->now_ns;
     assert_true(kap_topics_pack_row(leader(other), X, &packed));
-    assert_true(kap_topics_merge_row(leader(w), X, kap_buf_str(&packed),
-                                     (struct kap_row_merge){ false, true, true, true, true }));
+    assert_true(
+        kap_topics_merge_row(leader(w), X, kap_buf_str(&packed), (struct kap_row_merge){ false, true, true, true }));
     kap_buf_reset(&packed);
     assert_true(kap_topics_get_encoded_event(leader(w), X.topic, X.id, &packed));
     assert_int_equal(kap_event_decode(kap_buf_str(&packed), &ev, NULL), KAP_OK);
