@@ -3,7 +3,7 @@ import pathlib
 import sys
 import unittest
 
-from cluster import Cluster, Sink, wait_equal, wait_settled
+from cluster import Cluster, Sink, wait_equal, wait_for, wait_settled
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 
@@ -69,6 +69,18 @@ class SharedIds(unittest.TestCase):
             for sink, level in (webhook, event), (chat, message):
                 expected[sink].append(level)
                 wait_equal('the levels', lambda sink=sink: [d.event['level'] for d in sink.all()], expected[sink])
+
+    def test_a_warning_of_another_group_does_not_replace_a_waiting_critical_message(self):
+        chat = self.add_handler('cold', deliver='newest')
+        chat.status = 503
+        self.server.define('cold', "stream|from().measurement('freezer').groupBy('name')|alert().id('freezers').topic('cold')"
+                                   '.warn(lambda: "v" > -16).crit(lambda: "v" > -10).stateChangesOnly()')
+        self.server.write('freezer,name=a v=-5')
+        wait_for('a failed attempt', lambda: 'will retry' in self.server.tail(50))
+        self.server.write('freezer,name=b v=-12')
+        wait_equal('the latest event', lambda: self.server.get('/alerts/topics/cold/events/freezers')['state']['level'], 'WARNING')
+        chat.status = 200
+        wait_equal('the levels', lambda: [d.event['level'] for d in chat.all()], ['CRITICAL', 'WARNING'], seconds=40)
 
     def test_why_names_the_topics_that_an_alert_was_published_to(self):
         self.add_handler('chain')
