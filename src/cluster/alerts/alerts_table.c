@@ -110,10 +110,17 @@ static void note_late_attempt(void *alerts, const struct kap_notification_result
     kap_replog_note_late(((struct kap_alerts *)alerts)->replog, r->row.topic, r->row.id);
 }
 
-void alerts_note_running_attempt(void *alerts, const struct kap_replog_event *e)
+/* The log keeps only the event's own ID from being retracted. The command is queued, as the log is in a callback. */
+void alerts_note_running_attempt(void *alerts, const struct kap_replog_event *e, struct kap_str handler)
 {
-    if (e->decoded && kap_event_is_group(e->decoded))
-        kap_event_spread_result(e->decoded, KAP_STR(""), KAP_RESULT_RETRYING, 0, note_late_attempt, alerts);
+    const struct kap_event *ev = e->decoded;
+    if (!ev || ev->nth == KAP_NTH_ACKNOWLEDGEMENT || ((struct kap_alerts *)alerts)->is_closed)
+        return;
+    if (kap_event_is_group(ev))
+        kap_event_spread_result(ev, handler, KAP_RESULT_RETRYING, 0, note_late_attempt, alerts);
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_may_have_arrived(ev, handler, 1U << ev->level, &command);
+    kap_alerts_send_command(alerts, kap_buf_str(&command));
 }
 
 void alerts_note_possible_arrival(struct kap_alerts *a, const struct kap_dispatch_outcome *o)

@@ -283,7 +283,7 @@ void lead_end(struct kap_replog *replog)
             if (e->deliveries[i].state == DELIVERY_IN_PROGRESS) {
                 retraction_note_sent(replog, &e->deliveries[i]);
                 if (replog->io.note_running_attempt)
-                    replog->io.note_running_attempt(replog->io.ctx, &e->ev);
+                    replog->io.note_running_attempt(replog->io.ctx, &e->ev, kap_str(e->deliveries[i].handler));
                 /* The attempt may still succeed. Its result is then reported to the next leader. */
                 delivery_stop(replog, &e->deliveries[i]);
             }
@@ -514,6 +514,9 @@ bool lead_handle_outcome(struct kap_replog *replog, struct kap_replog_key key, c
         end_pending_delivery(replog, delivery->event, handler, verdict);
         if (has_backlog && !view_is_draining(replog))
             keep_newest(replog, aq, handler);
+    } else if (verdict == KAP_DELIVERY_DROPPED) {
+        if (delivery)
+            route_return_dropped(replog, delivery);
     } else {
         if (delivery) {
             delivery->has_ended = true;

@@ -245,9 +245,9 @@ struct kap_replog_io {
     bool (*is_refuted)(void *ctx, const struct kap_replog_event *ev);
     /* Returns whether the state knows of a receiver that may have the open alert. It is needed with `is_refuted`. */
     bool (*may_have_arrived)(void *ctx, struct kap_str topic, struct kap_str id);
-    /* Optional. An attempt outlasts this member's lead. The driver calls kap_replog_note_late() for the alerts that the
-     * event combines. */
-    void (*note_running_attempt)(void *ctx, const struct kap_replog_event *ev);
+    /* Optional. Reports an attempt that may get no outcome here, because this member's lead ends, or the follower that
+     * makes it has left the view. */
+    void (*note_running_attempt)(void *ctx, const struct kap_replog_event *ev, struct kap_str handler);
     /* Returns whether the handler succeeds even on a machine without a network. Its deliveries in a partition do not
      * keep the losing side from withdrawing an alert. If the callback is NULL, none does. */
     bool (*is_local)(void *ctx, struct kap_str topic, struct kap_str handler);

@@ -237,6 +237,12 @@ void route_return_to_leader(struct kap_replog *replog, struct pending_delivery *
         report_failure(replog, delivery, 0);
 }
 
+void route_return_dropped(struct kap_replog *replog, struct pending_delivery *delivery)
+{
+    delivery_stop(replog, delivery);
+    report_failure(replog, delivery, 0);
+}
+
 bool route_passes_on_refusal(struct kap_replog *replog, const struct pending_delivery *delivery)
 {
     size_t index = delivery->next_follower ? delivery->next_follower : 1;
@@ -296,6 +302,8 @@ static void take_back_deliveries(struct kap_replog *replog, uint64_t process)
             if (delivery->state == DELIVERY_IN_PROGRESS && delivery->peer_process && replog->view.role == ROLE_LEADER &&
                 (delivery->peer_process == process || !view_has(replog, delivery->peer_process))) {
                 delivery->next_follower = 0; /* The followers have other indexes now. */
+                if (replog->io.note_running_attempt)
+                    replog->io.note_running_attempt(replog->io.ctx, &e->ev, kap_str(delivery->handler));
                 lead_take_back(replog, delivery);
             }
         }

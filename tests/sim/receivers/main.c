@@ -312,6 +312,13 @@ TEST(a_step_ahead_loses_no_recovery)
     play_seed(406, (struct site_options){ .has_clock_steps = true });
 }
 
+/* The clocks are corrected while the server is down, or just before a member that has restarted takes the lead. */
+TEST(no_stored_time_outlives_a_wrong_clock)
+{
+    play_seed(7100092, (struct site_options){ .has_clock_steps = true });
+    play_seed(7103584, (struct site_options){ .has_clock_steps = true });
+}
+
 /* A member returns with the entry of an earlier episode while the present one waits for its group's message. */
 TEST(a_group_lists_an_alert_that_has_returned_during_a_restart)
 {
@@ -396,6 +403,16 @@ TEST(what_one_side_has_sent_gets_its_recovery)
         play_seed(seeds[i], (struct site_options){ 0 });
     play_seed(6000437, (struct site_options){ .is_harsh = true });
     play_seed(6002584, (struct site_options){ .is_harsh = true });
+}
+
+/* An attempt outlives a kill or a merge, a follower drops an outdated SMS, or the parts of an alert were on different
+ * sides. */
+TEST(only_what_has_arrived_counts_as_sent)
+{
+    static const uint64_t seeds[] = { 6012009, 6012484, 6014935, 6015302, 6016660, 6017650, 6018475,
+                                      6030880, 6032695, 6041140, 6042746, 6042765, 6042788, 6047201 };
+    for (size_t i = 0; i < KAP_COUNT(seeds); i++)
+        play_seed(seeds[i], (struct site_options){ .is_harsh = true });
 }
 
 int main(int argc, char **argv)

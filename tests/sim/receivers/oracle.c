@@ -80,10 +80,13 @@ static void note_difference(struct oracle *o, const char *where, struct kap_row_
 }
 
 /* Returns when the manual lets the server try again. After a refusal that is at the next reminder, which a schedule
- * sends `repeat` after its last step. After timeouts the pauses are 4, 16, 64 and 256 s. */
-static int64_t get_retry_time(const struct receivers *all, enum receiver r)
+ * sends `repeat` after its last step. That wait begins anew if the clock is corrected while the server is down. After
+ * timeouts the pauses are 4, 16, 64 and 256 s. */
+static int64_t get_retry_time(const struct oracle *o, enum receiver r)
 {
-    const int64_t reminder_ns = all->refused_ns[r] + (r == PHONE ? KAP_MINUTE + REPEAT_NS : REPEAT_NS);
+    const struct receivers *all = &o->site->receivers;
+    const int64_t since_ns = KAP_MAX(all->refused_ns[r], o->site->options.has_clock_steps ? o->began_ns : 0);
+    const int64_t reminder_ns = since_ns + (r == PHONE ? KAP_MINUTE + REPEAT_NS : REPEAT_NS);
     const int64_t pause_end_ns = all->timed_out_ns[r] + KAP_HTTP_TIMEOUT_NS +
                                  (KAP_S << 2 * KAP_MIN(all->ntimeouts[r], 4));
     return KAP_MAX(all->refused_ns[r] ? reminder_ns : 0, all->ntimeouts[r] > 1 ? pause_end_ns : 0);
@@ -92,7 +95,7 @@ static int64_t get_retry_time(const struct receivers *all, enum receiver r)
 static void note_wrong_receiver(struct oracle *o, enum receiver r, struct kap_row_name row, const char *what)
 {
     if (o->site->options.receivers >> r & 1)
-        note_difference(o, receiver_names[r], row, what, get_retry_time(&o->site->receivers, r));
+        note_difference(o, receiver_names[r], row, what, get_retry_time(o, r));
 }
 
 /* A posted alert whose resolution was missed expires up to two minutes after the fault. */

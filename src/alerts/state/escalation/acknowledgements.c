@@ -391,7 +391,8 @@ static bool is_acknowledged_at_service(const struct incident *in)
     for (const struct kap_group_member *m = in->v; m < in->v + in->n; m++) {
         if (is_in_doubt(m->entry) || m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED)
             return true;
-        const bool is_surely_open = !(kap_nflog_get_known_levels(m->entry) & 1U << KAP_LEVEL_OK);
+        const bool is_surely_open = m->alert->level != KAP_LEVEL_OK && !m->entry->is_due_again &&
+                                    !(kap_nflog_get_known_levels(m->entry) & 1U << KAP_LEVEL_OK);
         was_replaced |= kap_nflog_is_open(m->entry) && is_surely_open && !pages_nobody(m);
         has_stopped |= m->entry->incident != KAP_INCIDENT_PAGING ||
                        (pages_nobody(m) && (kap_nflog_may_be_open(m->entry) || kap_nflog_is_pending(m->entry)));

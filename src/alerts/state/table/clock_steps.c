@@ -1,6 +1,7 @@
 /* Implements clock_steps.h. */
 #include "alerts/state/table/clock_steps.h"
 
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/table/table_internal.h"
@@ -80,6 +81,21 @@ static void move_expiry(struct kap_topics *ts, const struct kap_active_alert *o,
         const int64_t stated_ns = kap_posted_read_stated_end(ts, o);
         s->expires_ns = KAP_MIN(s->expires_ns, KAP_MAX(stated_ns, grace_end_ns));
     }
+}
+
+/* The stated end is that of the latest post, so it says nothing about the firings of other senders. */
+void kap_clock_steps_limit_expiry(struct kap_topics *ts, struct kap_active_alert *o, int64_t now_ns)
+{
+    struct kap_alert_source *only = NULL;
+    size_t nopen = 0;
+    for (struct kap_alert_source *s = o->sources; s && s < o->sources + o->nsources; s++)
+        if (s->level != KAP_LEVEL_OK && nopen++ == 0)
+            only = s;
+    if (nopen != 1 || o->is_published || only->expires_ns <= now_ns + KAP_POSTED_LIFETIME_NS ||
+        !kap_str_is(kap_rule_read(o->rule).run, KAP_POSTED_RUN))
+        return;
+    const int64_t stated_ns = kap_posted_read_stated_end(ts, o);
+    only->expires_ns = KAP_MIN(only->expires_ns, KAP_MAX(stated_ns, now_ns + KAP_REPOST_GRACE_NS));
 }
 
 /* --- The table --- */

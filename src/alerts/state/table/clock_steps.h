@@ -28,5 +28,8 @@ int64_t kap_clock_step_get_shift(const struct kap_clock_step *step, int64_t star
 /* Moves the row's times into the past if any is in the future, as happens after a leader whose clock was ahead. The
  * times keep their order and distances, and the latest one ends up just before now. The caller holds the lock. */
 void kap_clock_steps_limit_row(struct kap_active_alert *o, int64_t now_ns);
+/* Takes back what a step ahead has added to the expiry of a stored row, if the clock was corrected while the server was
+ * down. */
+void kap_clock_steps_limit_expiry(struct kap_topics *ts, struct kap_active_alert *o, int64_t now_ns);
 
 #endif

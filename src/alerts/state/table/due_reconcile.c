@@ -68,9 +68,8 @@ void kap_due_detect_lost_requests(struct kap_reconcile *v)
             continue;
         if (kap_nflog_is_grouped(v->alert, r))
             sent_as.id = kap_group_write_id(r->destination.address, group);
-        /* Another leader may have been sending it, or the alert before a recovery. */
-        if (r->queued_ns < v->ts->table.inherited_until_ns)
-            kap_nflog_note_possible_levels(r, 1U << (r->requested_level ? r->requested_level : v->alert->previous));
+        if (r->queued_ns < v->ts->table.inherited_until_ns) /* Another leader may have been sending the request. */
+            kap_nflog_note_possible_levels(r, kap_nflog_get_pending_levels(r, v->alert->previous));
         if (!driver->has_pending(driver->ctx, sent_as))
             kap_nflog_note_lost_request(r);
     }

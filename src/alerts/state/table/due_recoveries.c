@@ -80,6 +80,37 @@ void kap_due_wake_sharers(struct kap_topics *ts, const struct kap_active_alert *
             kap_row_set_timer(ts, other, 0);
 }
 
+/* Makes the row compare the entry anew. An open alert is sent again, and an ended one may have to send the recovery
+ * that it has left to another row. */
+static void doubt_sharer(struct kap_topics *ts, struct kap_active_alert *o, struct kap_nflog_entry *r)
+{
+    if (o->level == KAP_LEVEL_OK)
+        kap_nflog_forget_skipped(r);
+    else if (kap_nflog_is_open(r))
+        kap_nflog_make_due_again(r);
+    o->has_unlogged_change = true;
+    kap_row_note_change(ts, o);
+    kap_row_set_timer(ts, o, 0);
+}
+
+void kap_due_doubt_sharers(struct kap_topics *ts, struct kap_active_alert *o)
+{
+    const struct kap_str id = kap_state_id(o->state);
+    struct kap_active_alert *other;
+    for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));) {
+        if (other == o || (o->level != KAP_LEVEL_OK && other->level != KAP_LEVEL_OK) ||
+            !kap_str_eq(kap_state_id(other->state), id) || kap_rows_are_mirrors(ts, o, other))
+            continue;
+        for (size_t i = 0; i < o->nflog_count; i++)
+            for (size_t k = 0; k < other->nflog_count; k++)
+                if (o->nflog[i].destination.options && kap_nflog_share_incident(&o->nflog[i], &other->nflog[k]) &&
+                    (kap_rows_are_parts(o, other) || kap_nflog_has_incidents(ts, &o->nflog[i], NULL))) {
+                    doubt_sharer(ts, o, &o->nflog[i]);
+                    doubt_sharer(ts, other, &other->nflog[k]);
+                }
+    }
+}
+
 /* --- Pages that stand for several parts of an alert --- */
 
 /* Returns another open part of the alert that has paged the contact, or for which this row's page has stood. */

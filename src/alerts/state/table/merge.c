@@ -24,6 +24,8 @@ static void unite_keys(struct kap_nflog_entry *entry, const struct kap_nflog_ent
 struct side {
     struct kap_nflog_entry entry;
     bool has_sent, leads;
+    /* The level of its row before the present one. */
+    enum kap_level previous;
 };
 
 /* Returns whether the request of `a` counts as the latest. What a side has only queued cannot have overtaken what the
@@ -51,6 +53,8 @@ static void merge_entry(struct kap_nflog_entry *entry, struct side ours, struct 
     kap_nflog_note_possible_levels(entry, is_outdated ? other->possible_levels : kap_nflog_get_known_levels(other));
     if (kap_nflog_is_pending(other) && (earlier->has_sent || earlier->leads || kap_nflog_is_pending(entry)))
         kap_nflog_note_possible_levels(entry, 1U << other->requested_level);
+    if (kap_nflog_is_pending(other) && earlier->has_sent)
+        kap_nflog_note_possible_levels(entry, kap_nflog_get_pending_levels(other, earlier->previous));
     /* An acknowledgement counts from its request, which the merge may drop, and which one side may have undone. */
     const bool may_be_undone = entry->incident == KAP_INCIDENT_ACKNOWLEDGED && (ours.has_sent || theirs.has_sent) &&
                                !kap_is_contact(kap_sym_str(entry->handler));
@@ -65,7 +69,7 @@ static struct side make_side(struct kap_merged_side s, const struct kap_nflog_en
                              const struct kap_nflog_entry *other)
 {
     if (own)
-        return (struct side){ *own, s.has_sent, s.leads };
+        return (struct side){ *own, s.has_sent, s.leads, s.alert->previous };
     return (struct side){ .has_sent = s.has_sent && (!kap_is_contact(kap_sym_str(other->handler)) ||
                                                      (s.alert && s.alert->timestamps.began_ns > other->queued_ns)) };
 }
@@ -177,7 +181,8 @@ void kap_active_alert_follow(struct kap_active_alert *alert, const struct kap_ac
     add_missing_entries(alert, other);
     for (struct kap_nflog_entry *entry = alert->nflog; entry && entry < alert->nflog + alert->nflog_count; entry++) {
         const struct kap_nflog_entry *theirs = kap_nflog_find(other, entry->handler, entry->destination.address);
-        if (theirs && !(theirs->tag == entry->tag && kap_nflog_is_pending(theirs) && entry->result))
+        if (theirs && !(theirs->tag == entry->tag && kap_nflog_is_pending(theirs) && entry->result &&
+                        !kap_nflog_is_pending(entry)))
             kap_nflog_copy(entry, theirs);
     }
     merge_episode(alert, other);

@@ -209,14 +209,24 @@ bool kap_nflog_note_listed_result(struct kap_nflog_entry *entry, const struct ka
     return true;
 }
 
-static void confirm_level(struct kap_nflog_entry *entry, enum kap_level level)
+/* Returns whether a success has closed or replaced an incident that had stopped paging. It has not if a doubt has
+ * arisen since, for which a further request is due or pending. Nor does the page of an alert that has ended replace
+ * anything. */
+static bool has_renewed_incident(const struct kap_nflog_entry *entry, enum kap_level level, bool is_latest)
 {
-    entry->is_skipped &= kap_nflog_is_pending(entry) || level == entry->confirmed_level;
+    if (entry->incident != KAP_INCIDENT_STALE)
+        return level == KAP_LEVEL_OK;
+    return !entry->is_due_again && (is_latest || (entry->cause == KAP_CAUSE_NEW_EVENT &&
+                                                  (level == KAP_LEVEL_OK || entry->requested_level != KAP_LEVEL_OK)));
+}
+
+static void confirm_level(struct kap_nflog_entry *entry, enum kap_level level, bool is_latest)
+{
+    if (has_renewed_incident(entry, level, is_latest))
+        entry->incident = KAP_INCIDENT_PAGING;
+    entry->is_skipped &= kap_nflog_is_pending(entry);
     entry->confirmed_level = level;
     entry->possible_levels = 0;
-    /* A doubt that has arisen since the request was made remains. */
-    if ((entry->incident == KAP_INCIDENT_STALE && !entry->is_due_again) || level == KAP_LEVEL_OK)
-        entry->incident = KAP_INCIDENT_PAGING;
 }
 
 void kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notification_result *n)
@@ -228,7 +238,7 @@ void kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notif
     if (n->tag == KAP_TAG_ACKNOWLEDGEMENT || (is_latest && has_receipt(entry)))
         return;
     if (is_success)
-        confirm_level(entry, n->level);
+        confirm_level(entry, n->level, is_latest);
     /* The event of a lower source has replaced the one with the row's level. */
     if (n->result == KAP_RESULT_NONE && n->level == entry->skipped_level && n->level > entry->requested_level)
         entry->is_skipped = false;
@@ -254,7 +264,7 @@ void kap_nflog_note_unanswered(struct kap_nflog_entry *entry, enum kap_miss miss
     if (!is_contact(entry))
         return;
     entry->result = KAP_RESULT_REFUSED;
-    confirm_level(entry, KAP_LEVEL_OK);
+    confirm_level(entry, KAP_LEVEL_OK, true);
     entry->nunanswered += entry->nunanswered < UNANSWERED_MAX;
     set_result_time(entry, wall_ns);
 }
@@ -263,5 +273,5 @@ void kap_nflog_note_arrival(struct kap_nflog_entry *entry, enum kap_level level)
 {
     entry->requested_level = level;
     entry->result = KAP_RESULT_SENT;
-    confirm_level(entry, level);
+    confirm_level(entry, level, true);
 }

@@ -107,6 +107,12 @@ static inline enum kap_level kap_nflog_get_expected_level(const struct kap_nflog
     return kap_nflog_is_pending(entry) ? entry->requested_level : entry->confirmed_level;
 }
 
+/* Returns the bit of the level that may be on its way, or 0. The level `previous` may precede a pending recovery. */
+static inline unsigned kap_nflog_get_pending_levels(const struct kap_nflog_entry *entry, enum kap_level previous)
+{
+    return kap_nflog_is_pending(entry) ? 1U << (entry->requested_level ? entry->requested_level : previous) : 0;
+}
+
 /* Returns the level that the entry has last dealt with, by a request or by skipping it. */
 static inline enum kap_level kap_nflog_get_handled_level(const struct kap_nflog_entry *entry)
 {

@@ -12,6 +12,7 @@
 
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/groups.h"
+#include "alerts/state/table/clock_steps.h"
 #include "alerts/state/table/encoding.h"
 #include "alerts/state/table/table_internal.h"
 #include "base/memory/mem.h"
@@ -266,7 +267,9 @@ void kap_topics_load_row(struct kap_topics *ts, struct kap_row_name row, struct 
     if (!begin_loading(&l, row, packed))
         return;
     replace_row(&l, wall_ns);
-    const struct kap_active_alert *o = kap_state_find(l.t, row.id)->active_alert;
+    struct kap_active_alert *o = kap_state_find(l.t, row.id)->active_alert;
+    if (o && from_disk)
+        kap_clock_steps_limit_expiry(ts, o, wall_ns);
     for (size_t i = 0; o && (from_disk || !l.parts.is_complete) && i < o->nsources; i++)
         kap_alert_source_extend_if_expired(&o->sources[i], wall_ns);
     finish_loading(&l, wall_ns);
@@ -309,7 +312,7 @@ static void merge_with_state(struct loading *l, struct kap_state *st, struct kap
         return;
     struct kap_active_alert *o = l->alert ? kap_row_ensure_active_alert(ts, l->t, st, l->alert->rule)
                                           : st->active_alert;
-    if (kap_alert_timestamps_latest(&o->timestamps) == 0) /* It is new, and has to stay for a refused recovery. */
+    if (kap_alert_timestamps_latest(&o->timestamps) == 0) /* A new active alert stays for a refused recovery. */
         o->timestamps.reached_ns[KAP_LEVEL_OK] = kap_clock_wall(ts->opts.clock);
     if (how.both_changed)
         kap_active_alert_merge(
@@ -338,8 +341,15 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
         merge_with_state(&l, st, how);
     else if (!st || how.is_newer)
         replace_row(&l, wall_ns);
+    struct kap_active_alert *o = kap_state_find(l.t, row.id)->active_alert;
     if (how.have_they_sent)
-        kap_groups_note_merge(ts, kap_state_find(l.t, row.id)->active_alert, how.have_we_sent);
+        kap_groups_note_merge(ts, o, how.have_we_sent);
+    if (o && (how.have_they_sent || how.have_we_sent))
+        kap_due_doubt_sharers(ts, o);
+    /* The merge may drop the requests of a former leader before the new one has reconciled the row. */
+    for (size_t i = 0; o && !ts->table.is_leader && i < o->nflog_count; i++)
+        if (kap_nflog_is_pending(&o->nflog[i]))
+            kap_nflog_note_possible_levels(&o->nflog[i], kap_nflog_get_pending_levels(&o->nflog[i], o->previous));
     ts->table.inherited_until_ns = wall_ns;
     ts->table.heartbeats_check_ns = 0; /* The row may be a ping, which has to end its alert before that is sent. */
     finish_loading(&l, wall_ns);

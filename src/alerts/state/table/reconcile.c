@@ -222,13 +222,13 @@ static void reconcile_row(struct kap_reconcile *v)
     kap_row_cancel_timer(v->ts, v->alert);
     encode_decisions(v->alert, &v->ts->table.before);
     kap_due_detect_lost_requests(v);
+    kap_clock_steps_limit_row(v->alert, v->now_ns);
     if (kap_absence_defers_row(v)) {
         log_decisions(v);
         kap_groups_index_open_incidents(v);
         kap_row_set_timer(v->ts, v->alert, v->now_ns + KAP_S);
         return;
     }
-    kap_clock_steps_limit_row(v->alert, v->now_ns);
     if (v->alert->is_nflog_assumed)
         kap_due_assume_nflog(v);
     kap_acknowledgement_prepare(v);

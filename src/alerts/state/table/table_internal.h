@@ -229,6 +229,9 @@ enum kap_request kap_due_decide_event(struct kap_new_event *e, struct kap_handle
 enum kap_request kap_due_decide_repetition(struct kap_new_event *e, struct kap_handler *h);
 /* Ends the pending requests that the driver no longer has. */
 void kap_due_detect_lost_requests(struct kap_reconcile *v);
+/* Call this for a merged row. If it shares an incident with another row and one of them has ended, each side may have
+ * closed that incident, or left it to an alert that has ended on the other side. */
+void kap_due_doubt_sharers(struct kap_topics *ts, struct kap_active_alert *o);
 /* Sends what is due to the handlers of the row's topic, and the recoveries that are due to contacts and former
  * destinations. */
 void kap_due_reconcile(struct kap_reconcile *v);

@@ -43,7 +43,7 @@ void alerts_note_thread(struct kap_alerts *a, const struct kap_dispatch_outcome 
  * which may end the delivery. */
 void alerts_note_possible_arrival(struct kap_alerts *a, const struct kap_dispatch_outcome *o);
 /* Implements the callback `note_running_attempt` of the replicated log. */
-void alerts_note_running_attempt(void *alerts, const struct kap_replog_event *e);
+void alerts_note_running_attempt(void *alerts, const struct kap_replog_event *e, struct kap_str handler);
 
 /* --- alerts_upgrade.c --- */
 /* Keeps a stored state for conversion if it is a record of the earlier format. Returns false for any other state. */

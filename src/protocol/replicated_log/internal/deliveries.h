@@ -152,6 +152,9 @@ void route_note_peer_reached(struct kap_replog *replog, const struct peer *from,
                              const struct pending_delivery *delivery);
 /* On a follower: returns a delegated delivery to the leader after a failed attempt. */
 void route_return_to_leader(struct kap_replog *replog, struct pending_delivery *delivery);
+/* On a follower: returns a delivery that the driver has dropped. As a result, the leader would take it for a success.
+ */
+void route_return_dropped(struct kap_replog *replog, struct pending_delivery *delivery);
 /* On a follower: handles PART_DELIVER by starting the delivery. Otherwise it responds that the delivery has ended here
  * already, or that it cannot be made. */
 void route_on_deliver(struct kap_replog *replog, struct peer *from, struct reader *r);
