@@ -410,7 +410,8 @@ TEST(what_one_side_has_sent_gets_its_recovery)
 TEST(only_what_has_arrived_counts_as_sent)
 {
     static const uint64_t seeds[] = { 6012009, 6012484, 6014935, 6015302, 6016660, 6017650, 6018475,
-                                      6030880, 6032695, 6041140, 6042746, 6042765, 6042788, 6047201 };
+                                      6030880, 6032695, 6041140, 6042746, 6042765, 6042788, 6047201,
+                                      6061487, 6066408, 6067040, 6067326, 6070076 };
     for (size_t i = 0; i < KAP_COUNT(seeds); i++)
         play_seed(seeds[i], (struct site_options){ .is_harsh = true });
 }

@@ -82,10 +82,13 @@ void kap_due_wake_sharers(struct kap_topics *ts, const struct kap_active_alert *
 
 /* Makes the row compare the entry anew. An open alert is sent again, and an ended one may have to send the recovery
  * that it has left to another row. */
-static void doubt_sharer(struct kap_topics *ts, struct kap_active_alert *o, struct kap_nflog_entry *r)
+static void doubt_sharer(struct kap_topics *ts, struct kap_active_alert *o, struct kap_nflog_entry *r,
+                         const struct kap_nflog_entry *other)
 {
     if (o->level == KAP_LEVEL_OK)
         kap_nflog_forget_skipped(r);
+    else if (kap_nflog_is_open(r) && other->incident != KAP_INCIDENT_PAGING && kap_nflog_get_open_levels(other))
+        kap_nflog_doubt_acknowledgement(r);
     else if (kap_nflog_is_open(r))
         kap_nflog_make_due_again(r);
     o->has_unlogged_change = true;
@@ -105,8 +108,8 @@ void kap_due_doubt_sharers(struct kap_topics *ts, struct kap_active_alert *o)
             for (size_t k = 0; k < other->nflog_count; k++)
                 if (o->nflog[i].destination.options && kap_nflog_share_incident(&o->nflog[i], &other->nflog[k]) &&
                     (kap_rows_are_parts(o, other) || kap_nflog_has_incidents(ts, &o->nflog[i], NULL))) {
-                    doubt_sharer(ts, o, &o->nflog[i]);
-                    doubt_sharer(ts, other, &other->nflog[k]);
+                    doubt_sharer(ts, o, &o->nflog[i], &other->nflog[k]);
+                    doubt_sharer(ts, other, &other->nflog[k], &o->nflog[i]);
                 }
     }
 }
@@ -132,12 +135,13 @@ static void pass_page_on(struct kap_reconcile *v, struct kap_nflog_entry *r, str
     struct kap_nflog_entry *theirs = kap_nflog_find(part, r->handler, r->destination.address);
     if (!theirs)
         theirs = kap_nflog_add(part, r->handler, r->destination);
+    const unsigned levels = kap_nflog_get_open_levels(theirs) | kap_nflog_get_open_levels(r);
     if (!kap_nflog_is_open(theirs) && !kap_nflog_is_pending(theirs))
         kap_nflog_copy(theirs, r);
     else if (kap_nflog_is_uncertain(r))
         kap_nflog_make_due_again(theirs);
     if (!kap_nflog_get_open_levels(theirs))
-        kap_nflog_note_possible_levels(theirs, kap_nflog_get_open_levels(r));
+        kap_nflog_note_possible_levels(theirs, levels);
     kap_nflog_note_skipped(r, KAP_LEVEL_OK);
     kap_row_note_change(v->ts, part);
     kap_effects_add_change(v->ts, v->effects, part);

@@ -29,7 +29,7 @@ struct side {
 };
 
 /* Returns whether the request of `a` counts as the latest. What a side has only queued cannot have overtaken what the
- * other has sent. If both have the same request, the one with its result counts. */
+ * other has sent, but the leader will still send it. If both have the same request, the one with its result counts. */
 static bool is_later(const struct side *a, const struct side *b)
 {
     if (a->entry.tag == b->entry.tag && kap_nflog_is_pending(&a->entry) != kap_nflog_is_pending(&b->entry))
@@ -37,7 +37,8 @@ static bool is_later(const struct side *a, const struct side *b)
                                                : a->entry.result != KAP_RESULT_NONE;
     const struct side *newer = a->entry.queued_ns > b->entry.queued_ns ? a : b, *older = newer == a ? b : a;
     const bool was_overtaken = older->has_sent && older->entry.queued_ns && !newer->has_sent &&
-                               newer->entry.result != KAP_RESULT_SENT;
+                               newer->entry.result != KAP_RESULT_SENT &&
+                               !(newer->leads && kap_nflog_is_pending(&newer->entry));
     return (was_overtaken ? older : newer) == a;
 }
 

@@ -175,6 +175,7 @@ void kap_nflog_doubt_acknowledgement(struct kap_nflog_entry *entry)
 {
     entry->incident = KAP_INCIDENT_STALE;
     entry->is_due_again = true;
+    kap_nflog_note_possible_levels(entry, 0);
 }
 
 /* --- Results --- */
@@ -210,13 +211,12 @@ bool kap_nflog_note_listed_result(struct kap_nflog_entry *entry, const struct ka
 }
 
 /* Returns whether a success has closed or replaced an incident that had stopped paging. It has not if a doubt has
- * arisen since, for which a further request is due or pending. Nor does the page of an alert that has ended replace
- * anything. */
+ * arisen since its request, which leaves possible levels. Nor does the page of an ended alert replace anything. */
 static bool has_renewed_incident(const struct kap_nflog_entry *entry, enum kap_level level, bool is_latest)
 {
     if (entry->incident != KAP_INCIDENT_STALE)
         return level == KAP_LEVEL_OK;
-    return !entry->is_due_again && (is_latest || (entry->cause == KAP_CAUSE_NEW_EVENT &&
+    return !entry->is_due_again && (is_latest || (!entry->possible_levels &&
                                                   (level == KAP_LEVEL_OK || entry->requested_level != KAP_LEVEL_OK)));
 }
 
@@ -247,6 +247,8 @@ void kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notif
         entry->result = KAP_RESULT_QUEUED;
     if (!is_latest || !(is_success || kap_nflog_is_pending(entry)))
         return;
+    if (n->result == KAP_RESULT_NONE && n->has_successor) /* An earlier request is still on its way. */
+        kap_nflog_note_possible_levels(entry, 1U << n->level);
     if (is_contact(entry) && n->result != KAP_RESULT_RETRYING)
         set_result_time(entry, n->wall_ns);
     if (is_success || n->result == KAP_RESULT_RETRYING)

@@ -62,6 +62,17 @@ static bool may_have_lost_delivery(const struct kap_topics *ts, const struct kap
     return false;
 }
 
+/* A message may arrive after its row has begun a new episode, or was rebuilt from its event, without the entry of a
+ * contact or a group. These are owed the recovery. A contact gets its address then. Returns NULL for other handlers. */
+static struct kap_nflog_entry *add_entry_for_result(struct kap_active_alert *o, const struct kap_notification_result *n)
+{
+    const struct kap_sym *id = kap_sym(n->handler);
+    const struct kap_handler *h = n->group ? kap_topic_find_handler(o->topic, id) : NULL;
+    if (h && kap_handler_has_groups(h))
+        return kap_nflog_add(o, id, (struct kap_destination){ n->group, h->destination.options });
+    return kap_is_contact(n->handler) ? kap_nflog_add(o, id, (struct kap_destination){ 0 }) : NULL;
+}
+
 bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notification_result *n)
 {
     kap_lock(&ts->lock);
@@ -69,10 +80,8 @@ bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notificati
     const struct kap_state *st = t ? kap_state_find(t, n->row.id) : NULL;
     struct kap_active_alert *o = st ? st->active_alert : NULL;
     struct kap_nflog_entry *r = o ? kap_nflog_find_for_result(o, n) : NULL;
-    /* A page may arrive after its row has begun a new episode without the entry. The person is owed a recovery. */
-    if (o && !r && kap_is_contact(n->handler) && n->result == KAP_RESULT_SENT && n->level != KAP_LEVEL_OK &&
-        n->tag != KAP_TAG_ACKNOWLEDGEMENT)
-        r = kap_nflog_add(o, kap_sym(n->handler), (struct kap_destination){ 0 });
+    if (o && !r && n->result == KAP_RESULT_SENT && n->level != KAP_LEVEL_OK && n->tag != KAP_TAG_ACKNOWLEDGEMENT)
+        r = add_entry_for_result(o, n);
     const bool is_list_changed = r && kap_nflog_note_listed_result(r, n, o->level);
     if (t && kap_is_contact(n->handler))
         kap_contacts_note_attempt(ts, t, n);
