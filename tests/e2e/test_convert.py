@@ -310,12 +310,37 @@ class Pages(Converting):
         self.mails.add((envelope.mail_from, *envelope.rcpt_tos, session.auth_data))
         return '250 OK'
 
-    def test_each_mail_keeps_its_sender_and_login(self):
+    def start_mail_server(self):
+        """Returns its port."""
         self.mails, (port,) = set(), free_ports(1)
         mail = Controller(self, '127.0.0.1', port, server_hostname='mail', ready_timeout=30, auth_require_tls=False,
                           authenticator=lambda *args: AuthResult(success=True, auth_data=tuple(args[-1])))
         mail.start()
         self.addCleanup(mail.stop)
+        return port
+
+    def test_a_sender_can_be_a_template_without_a_global_one(self):
+        server = {'smarthost': f'127.0.0.1:{self.start_mail_server()}', 'require_tls': False}
+        self.move_in({'all': {'email_configs': [
+            server | {'to': 'a@example.org', 'from': '{{ .CommonLabels.team }}@example.org', 'auth_username': 'am@example.org', 'auth_password': 'a'},
+            server | {'to': 'b@example.org', 'from': '{{ .CommonLabels.absent }}@example.org', 'auth_username': 'b', 'auth_password': 'b'}]}})
+        self.post('Full', team='db')
+        wait_for('both mails', lambda: len(self.mails) >= 2)
+        self.assertEqual({mail[:2] for mail in self.mails}, {('db@example.org', 'a@example.org'), ('am@example.org', 'b@example.org')})
+
+    def test_opsgenie_gets_the_responders_of_every_type(self):
+        uuid = '4513b7ea-3b91-438f-b7e4-e3e54af9147c'
+        fixed = [{'type': 'team', 'name': 'db'}, {'type': 'schedule', 'name': 'Nights, weekends'}, {'type': 'escalation', 'id': uuid}]
+        user = {'type': 'user', 'username': 'ann@example.org'}
+        templated = [{'type': 'teams', 'name': '{{ .CommonLabels.teams }}'}, {'type': 'Escalation', 'name': '{{ .CommonLabels.alertname }}'},
+                     {'type': 'schedule', 'name': '{{ .CommonLabels.absent }}'}, {'type': 'teams', 'name': '{{ with .CommonLabels.absent }}x{{ end }}'}]
+        self.move_in({'all': {'opsgenie_configs': [{'api_url': self.url, 'api_key': 'k', 'responders': fixed + templated + [user]}]}})
+        self.post('Full', teams='web, R&D,,')
+        rendered = [{'type': 'team', 'name': 'web'}, {'type': 'team', 'name': 'R&D'}, {'type': 'escalation', 'name': 'Full'}]
+        self.assertEqual(json.loads(self.wait_request('/v2/alerts', 'Full').body)['responders'], fixed + rendered + [user])
+
+    def test_each_mail_keeps_its_sender_and_login(self):
+        port = self.start_mail_server()
         self.move_in({'all': {'email_configs': [{'smarthost': f'127.0.0.1:{port}', 'require_tls': False, 'from': f'{n}@example.org',
                                                  'to': f'to-{n}@example.org', 'auth_username': n, 'auth_password': n * 2} for n in 'ab']}})
         self.post('Full')

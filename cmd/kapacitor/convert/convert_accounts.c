@@ -122,7 +122,8 @@ static void set_own_account(struct conversion *cv, const struct planned_handler 
             value = k->otherwise;
         if (!value || strcmp(k->kind, get_kind(h)) != 0)
             continue;
-        json_object_set_new(get_options(h), k->option, json_string(value));
+        if (!json_object_get(get_options(h), k->option)) /* A mail's sender may be a template there already. */
+            json_object_set_new(get_options(h), k->option, json_string(value));
         json_object_del(differences, k->key);
     }
     for (void *it = json_object_iter(differences); it; it = json_object_iter_next(differences, it))

@@ -327,17 +327,29 @@ static bool is_fixed_address(const struct node *n)
     return n && strchr(n->text, '@') && !strstr(n->text, "{{");
 }
 
-/* Replaces a sender that is no fixed address by the global one. The destination gets no handler if there is none. */
+/* Converts a sender that is no fixed address. A template becomes an option of the handler. The section needs a fixed
+ * sender all the same, which a mail gets if the template gives nothing. Any other text is replaced by the global
+ * sender, and the destination gets no handler if there is none. */
 static void convert_mail_sender(struct destination *d)
 {
-    const struct node *from = node_find(d->node, "from"), *global = node_find(d->cv->global, "smtp_from");
+    const struct node *from = node_find(d->node, "from"), *global = node_find(d->cv->global, "smtp_from"),
+                      *login = node_find(d->node, "auth_username");
     if (!from || is_fixed_address(from))
         return;
-    if (is_fixed_address(global)) {
-        convert_report_loss(d->cv, from, "the sender must be one fixed address; mails come from smtp_from");
+    if (strstr(from->text, "{{")) {
+        const char *fixed = is_fixed_address(global)  ? global->text
+                            : is_fixed_address(login) ? login->text
+                                                      : "kapacitor@localhost";
+        json_t *sender = convert_text(d->cv, from, from->text, false);
+        if (sender)
+            json_object_set_new(d->to[TO_OPTIONS], "from", sender);
+        set_text(d->to[TO_SECTION], "from", fixed);
+        convert_note(d->cv, from, "a mail for which this template gives nothing has the sender of config/smtp.yaml");
+    } else if (is_fixed_address(global)) {
+        convert_report_loss(d->cv, from, "the sender must be an address; mails come from smtp_from");
         set_text(d->to[TO_SECTION], "from", global->text);
     } else {
-        convert_report_loss(d->cv, from, "the sender must be one fixed address");
+        convert_report_loss(d->cv, from, "the sender must be an address");
         d->is_incomplete = true;
     }
 }
@@ -492,7 +504,39 @@ static void add_opsgenie_teams(struct destination *d, const char *list)
     }
 }
 
-/* Makes recoveries close the OpsGenie alert, and converts the responders that are teams or users. */
+/* Adds one responder to the handler's teams or users. The handler knows the other types by a prefix among its teams. */
+static void convert_opsgenie_responder(struct destination *d, struct node *responder)
+{
+    static const struct {
+        const char *type, *name_key, *option, *prefix;
+    } types[] = {
+        { "team", "name", "teams-list", "" },
+        { "teams", "name", "teams-list", "teams:" },
+        { "schedule", "name", "teams-list", "schedule:" },
+        { "escalation", "name", "teams-list", "escalation:" },
+        { "user", "username", "recipients-list", "" },
+    };
+    const char *type = node_take_text(d->cv, responder, "type");
+    const bool is_list = strcasecmp(type, "teams") == 0;
+    size_t i = 0;
+    while (i < KAP_COUNT(types) && strcasecmp(type, types[i].type) != 0)
+        i++;
+    const struct node *name = i < KAP_COUNT(types) ? node_take(d->cv, responder, types[i].name_key, NODE_TEXT) : NULL;
+    if (!name && !is_list) /* The handler recognizes an ID by its form. */
+        name = node_take(d->cv, responder, "id", NODE_TEXT);
+    if (!name || i == KAP_COUNT(types)) {
+        convert_report_loss(d->cv, responder,
+                            "a responder needs a fixed type, and a name or ID; this one is not notified");
+        node_use_all(responder);
+    } else if (is_list && !strstr(name->text, "{{")) {
+        add_opsgenie_teams(d, name->text);
+    } else {
+        const char *text = kap_arena_printf(d->cv->arena, "%s%s", types[i].prefix, name->text);
+        append_item(d->to[TO_OPTIONS], types[i].option, convert_text(d->cv, name, text, false));
+    }
+}
+
+/* Makes recoveries close the OpsGenie alert, and converts the responders. */
 static void convert_opsgenie(struct destination *d)
 {
     extend_url(d, "/v2/alerts");
@@ -500,22 +544,8 @@ static void convert_opsgenie(struct destination *d)
     set_text(d->to[TO_OPTIONS], "recovery_action", "close");
     json_object_set_new(d->to[TO_OPTIONS], "details", json_true());
     for (struct node *n = node_take_first(d->cv, d->node, "responders", NODE_LIST); n; n = n->next) {
-        const char *type = node_take_text(d->cv, node_use(d->cv, n, NODE_MAP), "type");
-        const bool is_team = strcasecmp(type, "team") == 0;
-        const bool is_list = strcasecmp(type, "teams") == 0;
-        const struct node *name = node_take(d->cv, n, is_team || is_list ? "name" : "username", NODE_TEXT);
-        if (!name && !is_list) /* The handler recognizes an ID by its form. */
-            name = node_take(d->cv, n, "id", NODE_TEXT);
-        if (name && is_list && !strstr(name->text, "{{")) {
-            add_opsgenie_teams(d, name->text);
-        } else if (name && (is_team || strcasecmp(type, "user") == 0)) {
-            append_item(d->to[TO_OPTIONS], is_team ? "teams-list" : "recipients-list",
-                        convert_text(d->cv, name, name->text, false));
-        } else {
-            convert_report_loss(d->cv, n,
-                                "only a team, a user or a fixed list of teams is converted; this one is not notified");
-            node_use_all(n);
-        }
+        (void)node_use(d->cv, n, NODE_MAP);
+        convert_opsgenie_responder(d, n);
     }
 }
 

@@ -232,7 +232,8 @@ class WithoutServer(GitSite):
             """})
         out = self.make_folder()
         report = self.run_client('convert', self.site / 'am.yml', out, user=None, code=3).stdout
-        self.assertRegex(report, r'mails come from smtp_from\n.*rocketchat needs an incoming webhook(.|\n)* 2 losses')
+        self.assertRegex(report, r'sender of config/smtp.yaml\n.*rocketchat needs an incoming webhook(.|\n)* 1 loss')
+        self.assertIn('{{ .GroupLabels.team }}@example.org', (out / 'handlers/all.yaml').read_text())
         self.assertIn('am@example.org', (out / 'config/smtp.yaml').read_text())
         self.assertRegex((out / 'handlers/all.2.yaml').read_text(), r'teams-list:\W+db\W+web\W+4513b7ea')
 

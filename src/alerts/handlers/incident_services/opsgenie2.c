@@ -19,7 +19,8 @@ enum { MESSAGE_CHARS = 130, KEY_CHARS = 512, TEXT_CHARS = 15000, DETAILS_CHARS =
 #define config kap_opsgenie_config
 
 const struct kap_prop kap_opsgenie_props[] = {
-    KAP_OPTION(STRINGS, teams, "teams", "teams-list", "Teams that are notified. Default: that of the configuration."),
+    KAP_OPTION(STRINGS, teams, "teams", "teams-list",
+               "Teams, or schedule:NAME, escalation:NAME and teams:A,B. Default: that of the configuration."),
     KAP_OPTION(STRINGS, recipients, "recipients", "recipients-list",
                "Users that are notified. Default: that of the configuration."),
     KAP_OPTION(STRING, recovery_action, "recoveryAction", "recovery_action",
@@ -140,25 +141,83 @@ static bool is_uuid(struct kap_str s)
     return good;
 }
 
-/* Writes one team or user to notify. `who` is sent as an ID if it looks like one, and otherwise under the key
- * `name_key`. */
-static void write_responder(struct kap_json *j, struct kap_str who, const char *type, const char *name_key)
+/* Somebody whom the service is to notify. */
+struct responder {
+    /* "team", "user", "schedule" or "escalation". */
+    const char *type;
+    /* The name or ID. */
+    struct kap_str who;
+};
+
+struct responders {
+    struct responder *v;
+    size_t n;
+};
+
+static void add_responder(struct responders *all, const char *type, struct kap_str who, struct kap_arena *arena)
 {
-    kap_json_object(j);
-    kap_json_member_str(j, "type", kap_str(type));
-    kap_json_member_str(j, is_uuid(who) ? "id" : name_key, who);
-    kap_json_object_end(j);
+    all->v = KAP_ARENA_GROW(arena, all->v, all->n);
+    all->v[all->n++] = (struct responder){ type, who };
 }
 
-static void write_responders(struct kap_json *j, struct kap_strings teams, struct kap_strings users)
+/* Adds the responders that one item of the teams names. A prefix selects another type, or says that several teams
+ * follow, as from a template. Names that a template has left empty behind a prefix are skipped. */
+static void add_team_item(struct responders *all, struct kap_str item, struct kap_arena *arena)
 {
-    if (teams.n + users.n == 0)
+    static const struct {
+        const char *prefix, *type;
+        bool is_list;
+    } forms[] = { { "schedule:", "schedule", false },
+                  { "escalation:", "escalation", false },
+                  { "teams:", "team", true } };
+    size_t i = 0;
+    while (i < KAP_COUNT(forms) && !kap_str_has_prefix(item, kap_str(forms[i].prefix)))
+        i++;
+    if (i == KAP_COUNT(forms)) {
+        add_responder(all, "team", item, arena);
+        return;
+    }
+    for (size_t start = strlen(forms[i].prefix); start < item.n;) {
+        const char *comma = forms[i].is_list ? memchr(item.p + start, ',', item.n - start) : NULL;
+        const size_t end = comma ? (size_t)(comma - item.p) : item.n;
+        const struct kap_str who = kap_str_trim(kap_strn(item.p + start, end - start));
+        if (who.n)
+            add_responder(all, forms[i].type, who, arena);
+        start = end + 1;
+    }
+}
+
+/* Returns the handler's teams and users. Each of these two lists is taken from the configuration if the handler's
+ * names nobody. */
+static struct responders list_responders(const struct kap_opsgenie_options *o, const struct kap_opsgenie_config *c,
+                                         struct kap_arena *arena)
+{
+    const struct kap_strings users = o->recipients.n ? o->recipients : c->recipients;
+    struct responders all = { 0 };
+    for (size_t i = 0; i < o->teams.n; i++)
+        add_team_item(&all, o->teams.v[i], arena);
+    const bool has_own_teams = all.n > 0;
+    for (size_t i = 0; i < c->teams.n && !has_own_teams; i++)
+        add_team_item(&all, c->teams.v[i], arena);
+    for (size_t i = 0; i < users.n; i++)
+        add_responder(&all, "user", users.v[i], arena);
+    return all;
+}
+
+/* Writes the responders. A name is sent as an ID if it looks like one. */
+static void write_responders(struct kap_json *j, struct responders all)
+{
+    if (all.n == 0)
         return;
     kap_json_member_array(j, "responders");
-    for (size_t i = 0; i < teams.n; i++)
-        write_responder(j, teams.v[i], "team", "name");
-    for (size_t i = 0; i < users.n; i++)
-        write_responder(j, users.v[i], "user", "username");
+    for (size_t i = 0; i < all.n; i++) {
+        const struct responder *r = &all.v[i];
+        const char *name_key = strcmp(r->type, "user") == 0 ? "username" : "name";
+        kap_json_object(j);
+        kap_json_member_str(j, "type", kap_str(r->type));
+        kap_json_member_str(j, is_uuid(r->who) ? "id" : name_key, r->who);
+        kap_json_object_end(j);
+    }
     kap_json_array_end(j);
 }
 
@@ -191,7 +250,7 @@ static enum kap_status build_alert(const struct kap_opsgenie_options *o, const s
                         kap_cut(kap_problem_report_make_page_title(env, ev, arena), MESSAGE_CHARS, arena));
     kap_json_member_str(j, "note", KAP_STR(""));
     kap_json_member_str(j, "priority", choose_priority(kap_str_trim(o->priority), ev->level));
-    write_responders(j, o->teams.n ? o->teams : c->teams, o->recipients.n ? o->recipients : c->recipients);
+    write_responders(j, list_responders(o, c, arena));
     return kap_body_make_request(&body, arena, kap_account_choose(o->account, c->api_key, c->url).url, ret);
 }
 

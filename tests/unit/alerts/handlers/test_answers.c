@@ -620,6 +620,8 @@ TEST(routing_by_tag)
         { &kap_handler_pagerduty2, "{\"routing-key\":\"{{ .Name }}\"}", "routing_key", "m" },
         { &kap_handler_opsgenie2, "{\"teams-list\":[\"x\",\"{{ index .Tags \\\"h\\\" }}\"]}", "responders.1.name",
           "a" },
+        { &kap_handler_opsgenie2, "{\"teams-list\":[\"teams:x, {{ .Name }}\"]}", "responders.1.name", "m" },
+        { &kap_handler_opsgenie2, "{\"teams-list\":[\"schedule:{{ .Name }}\"]}", "responders.0.type", "schedule" },
         /* without the tag it is as if the option was not there, and what the configuration says counts */
         { &kap_handler_slack, "{\"channel\":\"#{{ index .Tags \\\"nope\\\" }}\"}", "channel", "" },
         { &kap_handler_slack, "{\"channel\":\"#{{ .Tags.nope }}\"}", "channel", "" },
