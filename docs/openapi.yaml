@@ -633,6 +633,9 @@ paths:
       summary: Silences.
       parameters:
       - {name: filter, in: query, schema: {type: string}, description: 'host=~"web.*": silences that have this matcher; may be given several times.'}
+      - {name: active, in: query, schema: {type: string}, description: 'false: without these.'}
+      - {name: pending, in: query, schema: {type: string}, description: 'false: without these.'}
+      - {name: expired, in: query, schema: {type: string}, description: 'false: without these.'}
       responses:
         '200': {description: The format of Alertmanager., content: {application/json: {schema: {}}}}
         '400': {description: A parameter or the body is invalid.}

@@ -214,6 +214,17 @@ class Alertmanager(unittest.TestCase):
             self.assertEqual([self.ask(url, f'/api/v2/silence/{other}', method='DELETE')[0] for _ in 'ab'], [200, 200])
         self.same('/api/v2/silences', what=known)       # those that have expired, too, and in the same order
 
+    def test_silences_can_be_selected_by_their_state(self):
+        """The Alertmanager of this class is older than these parameters, so it is not compared."""
+        url = self.member.url
+        ids = {state: self.ask(url, '/api/v2/silences', silence(('state', state), startsAt=at(start), endsAt=at(3600)))[1]['silenceID']
+               for state, start in (('active', 0), ('pending', 600), ('expired', 0))}
+        self.ask(url, f'/api/v2/silence/{ids["expired"]}', method='DELETE')
+        for query, states in [('', 'active pending expired'), ('active=false', 'pending expired'), ('pending=false&active=true', 'active expired'),
+                              ('expired=false&pending=false', 'active'), ('active=0&pending=0&expired=0', '')]:
+            listed = [s['id'] for s in self.ask(url, '/api/v2/silences?' + query)[1] if s['id'] in ids.values()]
+            self.assertEqual(listed, [ids[state] for state in states.split()], query)
+
     def test_amtool(self):
         def amtool(url, *args):
             done = subprocess.run(['amtool', f'--alertmanager.url={url}', '--no-version-check', *args], capture_output=True, text=True, timeout=30,

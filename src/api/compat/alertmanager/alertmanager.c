@@ -88,9 +88,7 @@ static enum kap_status add_receiver(struct kap_request *rq, struct kap_filter *f
     return KAP_OK;
 }
 
-/* Reads a boolean parameter as Alertmanager does: it is true if it is absent or a word for yes, and false for anything
- * else. */
-static bool read_bool_parameter(struct kap_request *rq, const char *parameter)
+bool kap_alertmanager_read_bool(struct kap_request *rq, const char *parameter)
 {
     static const char *const yes[] = { "", "true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled" };
     for (size_t i = 0; i < KAP_COUNT(yes); i++)
@@ -104,9 +102,9 @@ static bool read_query(const struct kap_api *api, struct kap_request *rq, struct
 {
     struct kap_error err;
     *q = (struct query){ .api = api, .now_ns = kap_clock_wall(api->clock) };
-    q->active = read_bool_parameter(rq, "active");
-    q->silenced = read_bool_parameter(rq, "silenced");
-    q->inhibited = read_bool_parameter(rq, "inhibited");
+    q->active = kap_alertmanager_read_bool(rq, "active");
+    q->silenced = kap_alertmanager_read_bool(rq, "silenced");
+    q->inhibited = kap_alertmanager_read_bool(rq, "inhibited");
     if (!kap_filter_read(rq, &q->filter))
         return false;
     if (add_receiver(rq, &q->filter, &err) == KAP_OK)

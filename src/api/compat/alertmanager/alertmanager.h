@@ -20,6 +20,10 @@ void kap_alertmanager_refuse(struct kap_request *rq, int status, const char *why
  * 602. */
 void kap_alertmanager_refuse_invalid(struct kap_request *rq, int status, int code, const char *why);
 
+/* Reads a boolean parameter as Alertmanager does: it is true if it is absent or a word for yes, and false for anything
+ * else. */
+bool kap_alertmanager_read_bool(struct kap_request *rq, const char *parameter);
+
 /* Writes a JSON member with a time in Alertmanager's format, RFC 3339 with milliseconds. */
 void kap_alertmanager_write_time(struct kap_json *j, const char *key, int64_t time_ns);
 

@@ -124,9 +124,11 @@ enum kap_silence_state kap_silence_state(const struct kap_silence *s, int64_t no
                                            : KAP_SILENCE_ACTIVE;
 }
 
+/* The name of each enum kap_silence_state, which is also that of the parameter that selects it. */
+static const char *const states[] = { "active", "pending", "expired" };
+
 static void write_silence(struct kap_json *j, const struct kap_silence *s, int64_t now_ns)
 {
-    static const char *const states[] = { "active", "pending", "expired" };
     kap_json_object(j);
     kap_json_member_str(j, "id", s->id);
     kap_json_member_object(j, "status");
@@ -156,6 +158,7 @@ struct listing {
     struct kap_arena *arena;
     struct kap_str id; /* Selects only the silence with this ID, unless it is empty. */
     struct kap_filter filter;
+    bool is_state_omitted[KAP_COUNT(states)];
     int64_t now_ns;
     struct listed_silence *v;
     size_t n, cap;
@@ -197,11 +200,11 @@ static void collect_silence(void *ctx, const struct kap_silence *s)
     struct listing *l = ctx;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_json j;
-    if ((l->id.n && !kap_str_eq(l->id, s->id)) || !matches_filter(&l->filter, s))
+    const enum kap_silence_state state = kap_silence_state(s, l->now_ns);
+    if ((l->id.n && !kap_str_eq(l->id, s->id)) || l->is_state_omitted[state] || !matches_filter(&l->filter, s))
         return;
     kap_json_init(&j, &text, false);
     write_silence(&j, s, l->now_ns);
-    const enum kap_silence_state state = kap_silence_state(s, l->now_ns);
     KAP_GROW(l->v, l->cap, l->n + 1);
     l->v[l->n++] = (struct listed_silence){ state,
                                             state == KAP_SILENCE_ACTIVE    ? s->expires_ns
@@ -234,6 +237,8 @@ static void list_silences(void *ctx, struct kap_request *rq)
     struct listing l = { .arena = kap_request_arena(rq), .now_ns = kap_clock_wall(api->clock) };
     if (!kap_filter_read(rq, &l.filter))
         return;
+    for (size_t i = 0; i < KAP_COUNT(states); i++)
+        l.is_state_omitted[i] = !kap_alertmanager_read_bool(rq, states[i]);
     collect_all(api, &l);
     kap_filter_done(&l.filter);
     kap_reply_json(rq, &j);
@@ -264,7 +269,7 @@ static void show_silence(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_alertmanager_silences[] = {
-    { "GET", "//api/v2/silences", list_silences, KAP_FOR_API, 0, "filter" },
+    { "GET", "//api/v2/silences", list_silences, KAP_FOR_API, 0, "filter active pending expired" },
     { "GET", "//api/v2/silence/", show_silence, KAP_FOR_API, 0 },
     { 0 },
 };
