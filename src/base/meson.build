@@ -79,6 +79,7 @@ sources += files(
     'time/printed_time.c',
     'time/time_input.c',
     'time/tz.c',
+    'time/zone_names.c',
 )
 configure_file(input: 'version.h.in', output: 'version.h', configuration: {'version': meson.project_version()})
 subdir('data')

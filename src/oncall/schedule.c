@@ -5,10 +5,10 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
+#include "base/time/zone_names.h"
 #include "oncall/read.h"
 
 #include <stdio.h>
-#include <unicode/ucal.h>
 
 #define DEFAULT_REPEAT_NS (30 * KAP_MINUTE)
 
@@ -157,48 +157,6 @@ static enum kap_status read_steps(struct kap_schedule *s, const json_t *list, st
     return KAP_OK;
 }
 
-/* --- The time zone --- */
-
-const char *kap_schedule_find_region_zone(struct kap_str abbreviation)
-{
-    static const char *const regions[][3] = {
-        { "EST", "EDT", "America/New_York" }, { "CST", "CDT", "America/Chicago" },
-        { "MST", "MDT", "America/Denver" },   { "PST", "PDT", "America/Los_Angeles" },
-        { "MEZ", "CEST", "Europe/Berlin" },   { "AEST", "AEDT", "Australia/Sydney" },
-    };
-    for (size_t i = 0; i < KAP_COUNT(regions); i++)
-        if (kap_str_is_nocase(abbreviation, regions[i][0]) || kap_str_is_nocase(abbreviation, regions[i][1]))
-            return regions[i][2];
-    return NULL;
-}
-
-/* Appends the zone that an unknown name probably means: its abbreviation, its city, or its name in another case. */
-static void suggest_zone(struct kap_str name, struct kap_buf *out)
-{
-    UErrorCode status = U_ZERO_ERROR;
-    UEnumeration *zones = ucal_openTimeZoneIDEnumeration(UCAL_ZONE_TYPE_CANONICAL, NULL, NULL, &status);
-    const char *zone = kap_schedule_find_region_zone(name);
-    if (zone)
-        kap_buf_adds(out, zone);
-    while (out->n == 0 && (zone = uenum_next(zones, NULL, &status))) {
-        const char *slash = strrchr(zone, '/');
-        if (!kap_str_is(name, zone) && (kap_str_is_nocase(name, zone) || (slash && kap_str_is_nocase(name, slash + 1))))
-            kap_buf_adds(out, zone);
-    }
-    uenum_close(zones);
-}
-
-static enum kap_status load_zone(struct kap_schedule *s, struct kap_error *err)
-{
-    KAP_AUTO_BUF struct kap_buf meant = { 0 };
-    const enum kap_status st = kap_tz_new(s->zone, &s->tz, err);
-    if (st != KAP_OK)
-        suggest_zone(s->zone, &meant);
-    return meant.n
-               ? kap_fail(err, st, "unknown time zone \"%.*s\", did you mean \"%s\"?", KAP_STR_ARG(s->zone), meant.p)
-               : st;
-}
-
 /* --- The whole schedule --- */
 
 static enum kap_status read_rotations(struct kap_schedule *s, const json_t *list, struct kap_error *err)
@@ -264,7 +222,7 @@ static enum kap_status read_schedule_keys(struct kap_schedule *s, const json_t *
     KAP_TRY(kap_on_call_read_text(json, "zone", s->arena, &s->zone, err));
     KAP_TRY(kap_on_call_read_text(json, "calendar", s->arena, &s->calendar, err));
     KAP_TRY(kap_on_call_read_text(json, "user-agent", s->arena, &s->user_agent, err));
-    if (load_zone(s, err) != KAP_OK)
+    if (kap_zone_load_typed(s->zone, &s->tz, err) != KAP_OK)
         return KAP_WRAP_KEY(err, "zone");
     KAP_TRY(read_rotations(s, json_object_get(json, "rotations"), err));
     KAP_TRY(read_repeat(s, json_object_get(json, "repeat"), err));

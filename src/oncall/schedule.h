@@ -104,8 +104,6 @@ struct kap_duties {
 /* Parses a schedule in the format above, in which the key "schedule" may replace "id". The caller frees the result. */
 enum kap_status kap_schedule_read(const json_t *json, struct kap_schedule **ret, struct kap_error *err);
 void kap_schedule_free(struct kap_schedule *s); /* Accepts NULL. */
-/* Returns the zone that people usually mean by an abbreviation such as "EST", or NULL if there is none. */
-const char *kap_schedule_find_region_zone(struct kap_str abbreviation);
 /* These convert a definition, in place, to its stored form and back. "announce" and "repeat": "never" are stored within
  * the member "about". A member of release 0.7.0 would refuse them, and so lose the schedule with all its pages. It
  * skips "about", and does not repeat a schedule without "repeat". */

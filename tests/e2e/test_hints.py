@@ -418,6 +418,23 @@ class Rules(Scene):
             with self.subTest(text):
                 self.assertRegex(self.run_client('check', '-strict', self.write_files({name: text}), code=code), '(?s)' + pattern)
 
+    def test_each_definition_with_times_of_day_names_the_zone_or_hour_that_was_meant(self):
+        self.start()
+        self.add_sink()
+        silence = 'topic: ops\nwindows: mon-fri {}\n'
+        for name, text in [('handlers/h.yaml', 'topic: ops\nid: h\nkind: publish\nhours: mon-fri 9:00-17:00\n'),
+                           ('heartbeats/job.yaml', 'topic: ops\ncron: 0 2 * * *\n'), ('silences/s.yaml', silence.format('9:00-17:00'))]:
+            for zone, pattern, code in [('europe/berlin', 'did you mean "Europe/Berlin"', 3), ('EST', 'in summer: did you mean America/New_York', 0)]:
+                with self.subTest(name=name, zone=zone):
+                    self.assertIn(pattern, self.run_client('apply', self.write_files({name: f'{text}zone: {zone}'}), code=code))
+            self.assertNotIn('did you mean', self.run_client('apply', self.write_files({name: text + 'zone: America/New_York'})))
+        with self.subTest('the 12-hour clock in a file'):
+            self.assertIn('did you mean 17:00', self.run_client('apply', self.write_files({'silences/s.yaml': silence.format('9:00-5:00')})))
+        for when in ('-window', 'sun 02:00-04:00'), ('-starts', '2100-01-01 18:00', '1h'):
+            for zone, meant, code in ('PST', 'America/Los_Angeles', 3), ('EST', 'America/New_York', 0):
+                with self.subTest(when=when, zone=zone):
+                    self.assertIn(meant, self.run_client('silence', 'add', '-zone', zone, 'host=db1', *when, code=code))
+
 
 class Notifications(Scene):
     def get_states(self):

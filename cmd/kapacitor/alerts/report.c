@@ -11,6 +11,7 @@
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
 #include "base/time/printed_time.h"
+#include "base/time/zone_names.h"
 #include "client/output/table.h"
 
 /* The seconds of a day, and the length of the longest bar in the chart of days. */
@@ -333,7 +334,7 @@ int kap_alerts_print_report(struct kap_client *c, const struct kap_report_flags 
         return kap_command_usage_error("-by must be team, rule, person or week");
     if (flags->is_csv && kap_command_json)
         return kap_command_usage_error("only one of -csv and -json can be given");
-    if (flags->zone && kap_tz_new(kap_str(flags->zone), &zone, &err) != KAP_OK)
+    if (flags->zone && kap_zone_load_typed(kap_str(flags->zone), &zone, &err) != KAP_OK)
         return kap_command_usage_error(err.msg);
     const int code = print_report(c, flags, zone ? zone : &kap_tz_local);
     kap_tz_free(zone);

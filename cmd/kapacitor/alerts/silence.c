@@ -15,6 +15,7 @@
 #include "base/time/clock.h"
 #include "base/time/duration.h"
 #include "base/time/printed_time.h"
+#include "base/time/zone_names.h"
 #include "client/output/table.h"
 #include "commands.h"
 
@@ -125,7 +126,7 @@ static enum kap_status set_start(json_t *body, struct kap_error *err)
 {
     struct kap_tz *tz;
     int64_t starts_ns;
-    KAP_TRY(kap_tz_new(kap_str(zone ? zone : ""), &tz, err));
+    KAP_TRY(kap_zone_load_typed(kap_str(zone ? zone : ""), &tz, err));
     const bool is_time = kap_parse_printed_time(kap_str(starts), tz, kap_clock_wall(&kap_clock_system), &starts_ns);
     kap_tz_free(tz);
     if (!is_time)
@@ -328,7 +329,7 @@ static const char *get_start(const json_t *silence, struct kap_buf *out)
         kap_json_get_cstr(silence, json_object_get(silence, "starts") ? "starts" : "created"), out);
 }
 
-/* Warns if the silence can match nothing, mutes everything, or has a window that was meant to end in the afternoon. */
+/* Warns if the silence can match nothing, mutes everything, or mutes at other times than were meant. */
 static void warn_about_mistake(const json_t *silence)
 {
     KAP_AUTO_BUF struct kap_buf mistake = { 0 };
@@ -337,7 +338,7 @@ static void warn_about_mistake(const json_t *silence)
     if (kap_silence_read(silence, kap_clock_wall(&kap_clock_system), &s, &err) != KAP_OK)
         return;
     if (kap_silence_describe_no_match(&s, &mistake) || kap_silence_describe_match_all(&s, &mistake) ||
-        kap_silence_describe_12_hour_window(&s, &mistake))
+        kap_silence_describe_12_hour_window(&s, &mistake) || kap_zone_describe_abbreviation(s.zone_name, &mistake))
         fprintf(stderr, "warning: %s\n", mistake.p);
     kap_silence_done(&s);
 }

@@ -12,6 +12,7 @@
 #include "convert/convert.h"
 
 #include "alerts/silences/time_window.h"
+#include "base/time/zone_names.h"
 
 enum { DAYS_PER_WEEK = 7, MINUTES_PER_DAY = 24 * 60 };
 
@@ -75,7 +76,7 @@ static const char *take_zone(struct conversion *cv, struct node *part)
     struct kap_error err;
     if (!location || !*location->text)
         return "UTC";
-    if (kap_tz_new(kap_str(location->text), &tz, &err) != KAP_OK)
+    if (kap_zone_load_typed(kap_str(location->text), &tz, &err) != KAP_OK)
         convert_report_error(cv, location, "%s", err.msg);
     kap_tz_free(tz);
     return location->text;

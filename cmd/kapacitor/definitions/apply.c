@@ -718,7 +718,17 @@ static void report_nested_file(struct apply_run *r, const char *path)
         report_unread_files(r, path, DEFINITIONS_IN_SUBFOLDER);
 }
 
-/* Reports missing, misnamed and nested files and folders, expired silences, and the warnings of rule files. */
+/* Warns if the silence of a file has expired, or probably mutes at other times than were meant. */
+static void check_silence_times(struct apply_run *r, const struct definition *d)
+{
+    KAP_AUTO_BUF struct kap_buf mistake = { 0 };
+    if (has_expired(d))
+        warn_about_layout(r, d->path, "this silence has expired, and mutes nothing");
+    else if (kap_silence_file_describe_wrong_times(d->body, &mistake))
+        warn_about_layout(r, d->path, mistake.p);
+}
+
+/* Reports missing, misnamed and nested files and folders, the times of silences, and the warnings of rule files. */
 static void check_layout(const char *dir, const struct definitions *wanted, struct apply_run *r)
 {
     struct kap_error err;
@@ -728,8 +738,8 @@ static void check_layout(const char *dir, const struct definitions *wanted, stru
         warn_about_layout(r, dir, "it has no definitions: -prune removes ALL of each kind whose folder is empty");
     definitions_find_misnamed(dir, warn_about_misnamed, r);
     for (size_t i = 0; i < wanted->n; i++)
-        if (has_expired(&wanted->v[i]))
-            warn_about_layout(r, wanted->v[i].path, "this silence has expired, and mutes nothing");
+        if (wanted->v[i].kind == DEFINITION_SILENCE)
+            check_silence_times(r, &wanted->v[i]);
     for (int kind = 0; kind < DEFINITION_KINDS; kind++)
         report_nested_file(r, wanted->nested_file[kind]);
     report_nested_file(r, wanted->rules.nested_file);

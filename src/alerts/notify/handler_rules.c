@@ -6,6 +6,7 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/time_input.h"
+#include "base/time/zone_names.h"
 
 #include <strings.h>
 
@@ -39,7 +40,7 @@ static enum kap_status read_zone(struct kap_handler_rules *r, const json_t *v, s
     if (!json_is_string(v) || json_string_length(v) >= sizeof r->zone)
         return KAP_FAIL_AT_KEY(err, "zone",
                                "handler spec: \"zone\" must be the name of a time zone, like \"Europe/Berlin\"");
-    if (kap_tz_new(kap_strn(json_string_value(v), json_string_length(v)), &zone, err) != KAP_OK) {
+    if (kap_zone_load_typed(kap_strn(json_string_value(v), json_string_length(v)), &zone, err) != KAP_OK) {
         kap_error_add_key(err, "zone");
         return kap_wrap(err, "handler spec: \"zone\"");
     }

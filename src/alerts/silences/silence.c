@@ -4,6 +4,7 @@
 
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
+#include "base/time/zone_names.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "base/numbers/uuid.h"
@@ -135,7 +136,7 @@ static enum kap_status read_zone(const json_t *v, struct kap_silence *s, struct 
     KAP_TRY(read_text("zone", v, s, &s->zone_name, err));
     kap_tz_free(s->zone);
     s->zone = NULL;
-    if (kap_tz_new(s->zone_name, &s->zone, err) != KAP_OK)
+    if (kap_zone_load_typed(s->zone_name, &s->zone, err) != KAP_OK)
         return kap_wrap(err, "silence: \"zone\"");
     return KAP_OK;
 }

@@ -190,6 +190,7 @@ void validation_check_handler(struct validation *v, const json_t *body)
         validation_check_empty_options(v, body);
         check_options(v, h);
         check_texts_and_grouping(v, h);
+        validation_check_zone(v, kap_str(h->rules.zone));
         validation_check_service(v, h->type, h->options);
         validation_check_match(v, h, spec.match);
         if (strcmp(spec.kind, "aggregate") == 0 && kap_json_get_str(spec.options, "topic").n)

@@ -51,5 +51,6 @@ void validation_check_heartbeat(struct validation *v, const json_t *body)
     for (size_t i = 0; i < to.n; i++)
         check_recipient(v, to.topics[i]);
     validation_check_matchers(v, "match", &rule->match);
+    validation_check_zone(v, rule->zone_name);
     kap_heartbeat_rule_free(rule);
 }

@@ -98,6 +98,8 @@ json_t *validation_add_finding(struct validation *v, const char *severity, const
 bool validation_has_name(struct kap_strings names, struct kap_str name);
 /* Adds the error of a definition that cannot be read, with its "field" and "reason" if `err` names a field. */
 void validation_refuse_invalid(struct validation *v, const struct kap_error *err);
+/* Gives a hint if the name of a valid time zone is an abbreviation without daylight saving time. */
+void validation_check_zone(struct validation *v, struct kap_str name);
 /* Returns true if the proposal's array `list` ("complete" or "configures") contains `name`. */
 bool validation_is_listed(const struct validation *v, const char *list, const char *name);
 /* Returns true if the proposal neither replaces nor removes the stored definition `id`. `kinds` is the plural of its

@@ -160,14 +160,7 @@ void validation_check_schedule(struct validation *v, const json_t *body)
         validation_refuse_invalid(v, &err);
         return;
     }
-    const char *region = kap_schedule_find_region_zone(s->zone);
-    if (region)
-        validation_add_finding(
-            v, "hint", "zone",
-            kap_arena_printf(
-                v->arena,
-                "the zone %.*s has no daylight saving time, so shifts change an hour late in summer: did you mean %s?",
-                KAP_STR_ARG(s->zone), region));
+    validation_check_zone(v, s->zone);
     struct kap_map *seen = kap_map_new();
     for (size_t i = 0; i < s->nrotations; i++)
         check_people(v, s->rotations[i].people, seen);

@@ -4,6 +4,7 @@
 
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "base/time/zone_names.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -42,6 +43,13 @@ bool validation_has_name(struct kap_strings names, struct kap_str name)
         if (kap_str_eq(names.v[i], name))
             return true;
     return false;
+}
+
+void validation_check_zone(struct validation *v, struct kap_str name)
+{
+    KAP_AUTO_BUF struct kap_buf hint = { 0 };
+    if (kap_zone_describe_abbreviation(name, &hint))
+        validation_add_finding(v, "hint", "zone", hint.p);
 }
 
 void validation_refuse_invalid(struct validation *v, const struct kap_error *err)

@@ -9,6 +9,7 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/time_input.h"
+#include "base/time/zone_names.h"
 #include "config/definitions/files.h"
 
 #define WAIT_MAX_NS (KAP_HOUR * 24 * 400)
@@ -74,8 +75,9 @@ static enum kap_status read_cron(struct kap_heartbeat_rule *rule, json_t *value,
 static enum kap_status read_zone(struct kap_heartbeat_rule *rule, json_t *value, struct kap_error *err)
 {
     KAP_TRY(read_text(rule, value, &rule->zone_name, err));
-    if (kap_tz_new(rule->zone_name, &rule->zone, err) != KAP_OK)
-        return kap_fail(err, KAP_EINVAL, "must be the name of a time zone, such as Europe/Berlin");
+    struct kap_error why;
+    if (kap_zone_load_typed(rule->zone_name, &rule->zone, &why) != KAP_OK)
+        return kap_fail(err, KAP_EINVAL, "must be a name such as Europe/Berlin: %s", why.msg);
     return KAP_OK;
 }
 

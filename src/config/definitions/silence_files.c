@@ -2,12 +2,14 @@
  * ("file form"), and keeps the stored silences equal to the files in the load directory. */
 #include "config/definitions/silence_files.h"
 
+#include "alerts/silences/mistakes.h"
 #include "base/encoding/json_member.h"
 #include "base/encoding/yaml.h"
 #include "base/memory/mem.h"
 #include "base/time/clock.h"
 #include "base/time/gotime.h"
 #include "base/time/time_input.h"
+#include "base/time/zone_names.h"
 #include "config/definitions/silences.h"
 
 #include <strings.h>
@@ -35,6 +37,18 @@ bool kap_silence_file_has_expired(const json_t *file)
     int64_t end_ns;
     return kap_time_parse_rfc3339(kap_json_get_str(file, "expires"), &end_ns, NULL) == KAP_OK &&
            end_ns <= kap_clock_wall(&kap_clock_system);
+}
+
+bool kap_silence_file_describe_wrong_times(const json_t *file, struct kap_buf *out)
+{
+    struct kap_silence s;
+    struct kap_error err;
+    if (kap_silence_make(file, 0, &s, &err) != KAP_OK)
+        return false;
+    const bool is_wrong = kap_silence_describe_12_hour_window(&s, out) ||
+                          kap_zone_describe_abbreviation(s.zone_name, out);
+    kap_silence_done(&s);
+    return is_wrong;
 }
 
 /* Returns the file form of a silence, or NULL if it is not recurring. */
@@ -77,7 +91,7 @@ static enum kap_status expand_times(json_t *file, struct kap_error *err)
 {
     static const char *const keys[] = { "starts", "expires" };
     struct kap_tz *zone;
-    if (kap_tz_new(kap_json_get_str(file, "zone"), &zone, err) != KAP_OK)
+    if (kap_zone_load_typed(kap_json_get_str(file, "zone"), &zone, err) != KAP_OK)
         return kap_wrap(err, "silence: \"zone\"");
     for (size_t i = 0; i < KAP_COUNT(keys); i++) {
         int64_t time_ns;

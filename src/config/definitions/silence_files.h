@@ -8,6 +8,7 @@
 #ifndef KAP_CONFIG_DEFINITIONS_SILENCE_FILES_H
 #define KAP_CONFIG_DEFINITIONS_SILENCE_FILES_H
 
+#include "base/containers/buf.h"
 #include "config/definitions/files.h"
 
 /* The folder "silences" of the load directory. The `ctx` of its functions is the struct kap_stored_silences. */
@@ -22,5 +23,8 @@ json_t *kap_silence_make_file(const json_t *silence);
 /* Returns whether the "expires" time of a file form has passed. The server deletes such a silence, and does not create
  * it again from its file. */
 bool kap_silence_file_has_expired(const json_t *file);
+/* Returns true, and appends a sentence with the correction, if a file form probably mutes at other times than its
+ * author has meant, as with the window "9:00-5:00" or the zone "EST". */
+bool kap_silence_file_describe_wrong_times(const json_t *file, struct kap_buf *out);
 
 #endif
