@@ -14,6 +14,7 @@
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
+#include "base/time/pauses.h"
 #include "cluster/input/direct_writes.h"
 #include "cluster/input/writes.h"
 #include "cluster/membership/cluster.h"
@@ -114,6 +115,15 @@ static bool is_slow(const struct kap_request *rq)
     return kap_request_age_ns(rq) >= KAP_CONNECTION_PATIENCE_NS || kap_admission_has_waited_unread(rq);
 }
 
+/* Returns for how long the write has been at this machine, or 0 if that is less than a second. The usual quick write is
+ * spared the system call. On a connection that was open already, only a recent pause hints at a wait in the kernel. */
+static int64_t measure_wait(const struct kap_request *rq)
+{
+    const bool may_have_waited = is_slow(rq) ||
+                                 kap_pauses_find_longest(kap_clock_mono(&kap_clock_system) - KAP_MINUTE) > 0;
+    return may_have_waited ? kap_request_get_delay_ns(rq) : 0;
+}
+
 /* Reports whether the client has got its response. The usual quick write is spared the system calls for that. */
 static void on_direct_request_end(void *direct_request)
 {
@@ -206,6 +216,8 @@ static bool has_client_left(void *ctx)
 static void try_submit(struct pending_write *p)
 {
     const struct kap_api *api = p->api;
+    if (is_slow(p->rq))
+        kap_input_mark_waited(p->input);
     if (!p->needs_replication) {
         if (!submit_direct(p, on_queue_space))
             return;
@@ -325,6 +337,8 @@ struct intake {
     bool is_ordered;
     /* A point is too large for the cluster, so the rest of the body is not parsed, and the write will be refused. */
     bool has_oversized_point;
+    /* How long the write had waited when its body began to be read. The rest of a large body arrives only then. */
+    int64_t waited_ns;
 };
 
 /* Returns true if [http] write-tracing is on, which logs the body of each write. */
@@ -350,11 +364,14 @@ void *kap_write_intake_begin(const struct kap_api *api, struct kap_request *rq, 
     int64_t n;
     if (length && kap_str_to_i64(kap_str(length), &n) && n > 0)
         w.expected_bytes = (size_t)n;
+    const int64_t waited_ns = measure_wait(rq);
+    if (waited_ns)
+        w.now_ns = kap_clock_wall(api->clock) - waited_ns;
     struct kap_input *input = kap_engine_parse_pieces(api->engine, &w);
     if (!input)
         return NULL;
     struct intake *i = KAP_ARENA_NEW(kap_request_arena(rq), struct intake);
-    *i = (struct intake){ .input = input, .is_ordered = w.is_ordered };
+    *i = (struct intake){ .input = input, .is_ordered = w.is_ordered, .waited_ns = waited_ns };
     return i;
 }
 
@@ -419,9 +436,10 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     const size_t bom_bytes = kap_utf8_bom_length(w.body);
     w.body = kap_strn(w.body.p + bom_bytes, w.body.n - bom_bytes);
     w.rp = w.rp.n ? w.rp : api->default_rp;
-    w.now_ns = kap_clock_wall(api->clock);
     w.is_ordered = is_clustered(api);
     struct intake *intake = kap_request_intake(rq);
+    const int64_t waited_ns = intake ? intake->waited_ns : measure_wait(rq);
+    w.now_ns = kap_clock_wall(api->clock) - waited_ns;
     st->write_requests++;
     const size_t bytes = intake ? intake->bytes : w.body.n;
     st->write_bytes += bytes;
@@ -487,6 +505,8 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
                                    rq,         w,
                                    points,     bad_lines,
                                    *responses, points > 0 && (w.is_ordered || kap_input_is_ordered(input)) };
+        if (waited_ns)
+            kap_input_mark_waited(input);
         submit_write(&p);
     }
 }

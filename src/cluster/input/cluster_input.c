@@ -206,7 +206,8 @@ static void on_entry(void *cluster_input, const struct kap_replog_entry *e)
     input->has_all_responses = true;
     cluster_input_note_entry(input, e);
     struct cluster_input_item *item = cluster_input_item_new(ITEM_ENTRY, e->bytes);
-    item->at = (struct kap_entry_time){ e->position, e->clock_ns, e->ahead_ns, cluster_input_is_resubmitted(e->bytes) };
+    item->at = (struct kap_entry_time){ e->position, e->clock_ns, e->ahead_ns, cluster_input_is_resubmitted(e->bytes),
+                                        cluster_input_has_waited(e->bytes) };
     item->digest = e->digest;
     cluster_input_queue_item(cluster_input, item);
 }

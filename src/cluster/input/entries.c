@@ -34,6 +34,12 @@ bool cluster_input_is_resubmitted(struct kap_str bytes)
     return bytes.n && (bytes.p[0] & CLUSTER_INPUT_RESUBMITTED);
 }
 
+bool cluster_input_has_waited(struct kap_str bytes)
+{
+    struct kap_reader in = { .in = bytes };
+    return bytes.n && (kap_get_u64(&in, "flags") & CLUSTER_INPUT_WAITED);
+}
+
 bool cluster_input_read_write(struct kap_str bytes, struct kap_write *ret)
 {
     struct kap_reader in = { .in = kap_strn(bytes.p, bytes.n - cluster_input_read_trailer(bytes).size) };

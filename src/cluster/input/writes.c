@@ -288,11 +288,13 @@ static void add_markers(struct kap_cluster_input *input, struct cluster_input_de
     kap_free(KAP_STEAL(dedup->points.markers));
 }
 
-/* Splits a batch into writes with the options `how`, and queues all or none of them. Takes ownership of the arrays of
- * `dedup`. `done` gets the result later, unless a refusal is returned. `ret_client` may be NULL. */
+/* Splits a batch into writes with the options `how` and the entry's `flags`, and queues all or none of them. Takes
+ * ownership of the arrays of `dedup`. `done` gets the result later, unless a refusal is returned. `ret_client` may be
+ * NULL. */
 static struct refusal queue_points(struct kap_cluster_input *input, const struct kap_line_batch *b,
                                    const struct cluster_input_dedup_write *dedup, const struct kap_replog_write *how,
-                                   kap_write_result_fn done, void *ctx, struct cluster_input_client **ret_client)
+                                   unsigned flags, kap_write_result_fn done, void *ctx,
+                                   struct cluster_input_client **ret_client)
 {
     struct cluster_input_client *c = KAP_NEW(struct cluster_input_client);
     struct cluster_input_write *first = NULL, **end = &first;
@@ -300,8 +302,7 @@ static struct refusal queue_points(struct kap_cluster_input *input, const struct
     size_t points = b->n;
     *c = (struct cluster_input_client){ .done = done, .ctx = ctx, .ret_client = ret_client, .dedup = *dedup };
     for (struct kap_line_batch rest = *b; rest.n > 0; end = &(*end)->next) {
-        struct cluster_input_write *w = *end = encode_next_write(
-            &rest, how->is_resubmitted ? CLUSTER_INPUT_RESUBMITTED : 0, &points);
+        struct cluster_input_write *w = *end = encode_next_write(&rest, flags, &points);
         w->proposal = *how;
         w->proposal.points = how->is_resubmitted ? 0 : (uint32_t)w->points;
         w->proposal.digest = kap_str_hash(kap_buf_str(&w->bytes));
@@ -371,6 +372,7 @@ void kap_cluster_input_send_input(struct kap_cluster_input *input, struct kap_in
     const char *why = is_subscription ? NULL : kap_cluster_input_get_refusal(input, db);
     const struct kap_replog_write how = { .is_load_balanced = !is_subscription && cluster_input_is_forwarded(input, db),
                                           .timeout_ns = is_subscription ? 0 : COMMIT_TIMEOUT_NS };
+    const unsigned flags = kap_input_has_waited(in) ? CLUSTER_INPUT_WAITED : 0;
     const bool is_early = is_subscription && is_acknowledged_early(input, b);
     struct cluster_input_dedup_write dedup;
     if (!why)
@@ -379,8 +381,8 @@ void kap_cluster_input_send_input(struct kap_cluster_input *input, struct kap_in
             &(struct cluster_input_origin){ .writer = writer, .has_client_left = has_client_left, .ctx = done_ctx },
             &dedup);
     const struct refusal refusal = why ? (struct refusal){ KAP_ESTATE, why }
-                                       : queue_points(input, b, &dedup, &how, is_early ? ignore_result : done, done_ctx,
-                                                      is_subscription ? NULL : ret_client);
+                                       : queue_points(input, b, &dedup, &how, flags, is_early ? ignore_result : done,
+                                                      done_ctx, is_subscription ? NULL : ret_client);
     if (refusal.status != KAP_OK || is_early)
         done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
@@ -402,7 +404,7 @@ void kap_cluster_input_send_messages(struct kap_cluster_input *input, struct kap
     struct cluster_input_dedup_write dedup;
     cluster_input_make_dedup_write(
         input, b, &(struct cluster_input_origin){ .has_client_left = has_reader_left, .messages = messages }, &dedup);
-    const struct refusal refusal = queue_points(input, b, &dedup, &how, done, done_ctx, NULL);
+    const struct refusal refusal = queue_points(input, b, &dedup, &how, 0, done, done_ctx, NULL);
     if (refusal.status != KAP_OK)
         done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
@@ -413,7 +415,7 @@ void cluster_input_resubmit(struct kap_cluster_input *input, const struct kap_li
 {
     const struct cluster_input_dedup_write dedup = { .points.markers = markers };
     const struct refusal refusal = queue_points(input, b, &dedup, &(struct kap_replog_write){ .is_resubmitted = true },
-                                                done, input, NULL);
+                                                CLUSTER_INPUT_RESUBMITTED, done, input, NULL);
     if (refusal.status != KAP_OK)
         done(input, refusal.status, refusal.why);
 }

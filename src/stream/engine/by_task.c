@@ -44,8 +44,7 @@ static bool has_several_entries(const struct kap_worker *w)
 
 static void pin_entry(const struct kap_worker *w, uint32_t index)
 {
-    const struct kap_entry_time *at = &w->gathered.inputs[index]->at;
-    kap_pin_entry(at->clock_ns, at->is_resubmitted);
+    kap_pin_entry_time(&w->gathered.inputs[index]->at);
 }
 
 /* Advances the task to the time of the entry with this index. Timers that its points of this batch have set fire

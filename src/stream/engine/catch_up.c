@@ -156,7 +156,7 @@ static void route_point(struct kap_feeder *f, const struct kap_past_batch *batch
 {
     const struct kap_past_entry *entry = batch->origins[i].entry;
     /* Whether a task may have a new group depends on the time of the entry (budget.c). */
-    kap_pin_entry(entry->at.clock_ns, entry->at.is_resubmitted);
+    kap_pin_entry_time(&entry->at);
     const struct kap_series_route *r = kap_routes_get(&f->routes, f->pass->engine, &batch->points.points[i]);
     const struct kap_target *targets = kap_route_targets(r);
     for (const struct kap_target *to = targets; to < targets + r->one.n; to++)

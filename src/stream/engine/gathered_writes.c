@@ -18,7 +18,8 @@ static bool may_follow(const struct kap_worker *w, const struct kap_input *befor
         w->engine->one_by_one)
         return false;
     if (!before->at.position_ns) /* Nodes record the second in which data arrive. */
-        return !in->at.position_ns && in->began_ns / KAP_S == before->began_ns / KAP_S;
+        return !in->at.position_ns && in->began_ns / KAP_S == before->began_ns / KAP_S &&
+               in->at.has_waited == before->at.has_waited;
     const struct kap_task *due = kap_heap_peek(&w->timers);
     return in->at.position_ns && before->at.clock_ns && in->at.clock_ns >= before->at.clock_ns &&
            !w->root_stats_tasks && (!due || kap_instance_next_timer(due->instance) > in->at.clock_ns);

@@ -97,8 +97,8 @@ static void pack_buffered_points(const struct kap_input *in, struct kap_kept_ent
     to->bytes = packed.n;
 }
 
-/* An entry that is in the log needs a record only if it was resubmitted, or if its time cannot be derived from its
- * position, because the log stores neither fact. */
+/* An entry that is in the log needs a record only if it was resubmitted or has waited, or if its time cannot be
+ * derived from its position, because the log stores none of these facts. */
 void kap_buffered_input_add_entry(const struct kap_input *in, bool is_in_log)
 {
     struct kap_input_buffers *all = &in->engine->buffers;
@@ -106,7 +106,7 @@ void kap_buffered_input_add_entry(const struct kap_input *in, bool is_in_log)
     entry.at.position_ns = in->logged_ns;
     if (!is_in_log)
         pack_buffered_points(in, &entry);
-    const bool has_usual_time = !in->at.is_resubmitted &&
+    const bool has_usual_time = !in->at.is_resubmitted && !in->at.has_waited &&
                                 in->at.clock_ns == (all->are_positions_times ? in->logged_ns : 0);
     if (is_in_log ? has_usual_time : !entry.points)
         return;

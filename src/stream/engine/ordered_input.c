@@ -5,6 +5,7 @@
 
 #include "base/memory/mem.h"
 #include "stream/engine/core.h"
+#include "stream/runtime/waited_points.h"
 
 #include <stdatomic.h>
 
@@ -95,6 +96,22 @@ bool kap_input_is_ordered(const struct kap_input *in)
 struct kap_line_batch *kap_input_points(struct kap_input *in)
 {
     return &in->batch;
+}
+
+void kap_input_mark_waited(struct kap_input *in)
+{
+    in->at.has_waited = true;
+}
+
+bool kap_input_has_waited(const struct kap_input *in)
+{
+    return in->at.has_waited;
+}
+
+void kap_pin_entry_time(const struct kap_entry_time *at)
+{
+    kap_pin_entry(at->clock_ns, at->is_resubmitted);
+    kap_set_points_waited(at->has_waited);
 }
 
 void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct kap_entry_time *at)

@@ -18,7 +18,11 @@ struct kap_entry_time {
     int64_t clock_ns;    /* The cluster's time. Timers that are due by then fire before the entry. */
     int64_t ahead_ns;    /* The cluster's clock minus this member's monotonic clock. 0 keeps the previous value. */
     bool is_resubmitted; /* The points arrived at one member during a partition, and were proposed again afterwards. */
+    bool has_waited;     /* The write has waited at its server (stream/runtime/waited_points.h). */
 };
+
+/* Lets the nodes on this thread see the entry's time and flags, until the next kap_pin_entry(). */
+void kap_pin_entry_time(const struct kap_entry_time *at);
 
 /* Returns the clock for nodes: the cluster's while the engine is ordered, otherwise that of the engine's options. */
 const struct kap_clock *kap_engine_clock(struct kap_engine *e);
@@ -34,6 +38,9 @@ bool kap_engine_is_ordered(const struct kap_engine *e); /* May also be called on
 bool kap_input_is_ordered(const struct kap_input *in);
 /* Returns the parsed points of such an input. The caller may remove points before it applies the input. */
 struct kap_line_batch *kap_input_points(struct kap_input *in);
+/* These set and return `has_waited` of a parsed write, also on a single server. */
+void kap_input_mark_waited(struct kap_input *in);
+bool kap_input_has_waited(const struct kap_input *in);
 
 /* Applies an entry, and takes ownership of `in`, which is NULL for a tick. The points are queued even if the queues are
  * full, so the caller checks kap_engine_has_capacity() first. */

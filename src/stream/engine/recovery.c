@@ -275,7 +275,7 @@ static void begin_replayed_point(const struct kap_lagging_task *b, const struct 
 static void begin_buffered_point(struct kap_lagging_task *b, const struct kap_entry_time *at)
 {
     kap_lagging_task_fire_timers(b, at->clock_ns);
-    kap_pin_entry(at->clock_ns, at->is_resubmitted);
+    kap_pin_entry_time(at);
 }
 
 static bool is_backfilled(const struct kap_point_set *backfilled, const struct kap_line_batch *points, size_t i)

@@ -449,7 +449,7 @@ static void route_write(struct kap_worker *w, uint32_t index)
         w->at = in->at;
     for (struct kap_task *t = w->root_stats_tasks; t; t = t->next_root_stats)
         count_at_root(t, &in->batch);
-    kap_pin_entry(in->at.clock_ns, in->at.is_resubmitted);
+    kap_pin_entry_time(&in->at);
     for (size_t i = end - in->batch.n; i < end;) {
         const struct kap_series_route *r = kap_routes_get(&w->routes, w->engine, &b->points[i]);
         if (r->one.n == 1 && is_of_current_task(&w->by_task, r->one.branch) && !w->backfilled_tasks && r->one.version) {

@@ -9,6 +9,7 @@
 #include "base/time/duration.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"
+#include "stream/runtime/waited_points.h"
 
 /* Maximum size of a queue. */
 #define QUEUE_MAX_BYTES ((size_t)32 << 20)
@@ -24,11 +25,11 @@ enum { ITEMS_AT_ONCE = 4096, SNAPSHOT_VERSION = 1 };
 enum kind { POINT, BATCH, BARRIER, PROGRESS, DELETE_GROUP, KINDS };
 
 /* What nodes can query about the current message. The fields are copies of kap_pinned_time(),
- * kap_points_are_resubmitted() and the corresponding fields of struct kap_instance. */
+ * kap_points_are_resubmitted(), kap_points_have_waited() and the corresponding fields of struct kap_instance. */
 struct context {
     int64_t pinned_ns, tick_ns, position_ns;
     enum kap_recovery_phase recovery;
-    bool is_resubmitted, is_overtaken, overlaps_replicas, is_entry_time, has_gap;
+    bool is_resubmitted, has_waited, is_overtaken, overlaps_replicas, is_entry_time, has_gap;
 };
 
 /* An element of the queue. Kinds other than POINT and BATCH keep their time and group in `m.batch.begin`. */
@@ -49,6 +50,7 @@ static struct context read_context(const struct kap_instance *s)
                              .has_gap = s->replay.has_gap,
                              .recovery = s->recovery,
                              .is_resubmitted = kap_points_are_resubmitted(),
+                             .has_waited = kap_points_have_waited(),
                              .is_overtaken = s->is_overtaken,
                              .overlaps_replicas = s->overlaps_replicas,
                              .is_entry_time = s->replay.is_entry_time };
@@ -59,6 +61,7 @@ static struct context swap_context(struct kap_instance *s, const struct context 
 {
     const struct context before = read_context(s);
     kap_pin_entry(c->pinned_ns, c->is_resubmitted);
+    kap_set_points_waited(c->has_waited);
     s->tick_ns = c->tick_ns;
     s->replay.position_ns = c->position_ns;
     s->replay.is_entry_time = c->is_entry_time;
@@ -311,7 +314,7 @@ static void write_item(struct kap_snap *w, const struct kap_delayed_item *item)
     kap_snap_byte(w, (uint8_t)item->kind);
     kap_snap_byte(w, (uint8_t)c->recovery);
     kap_snap_byte(w, (uint8_t)(c->is_resubmitted | c->is_overtaken << 1 | c->overlaps_replicas << 2 |
-                               c->is_entry_time << 3 | c->has_gap << 4));
+                               c->is_entry_time << 3 | c->has_gap << 4 | c->has_waited << 5));
     kap_snap_i64(w, c->pinned_ns);
     kap_snap_i64(w, c->tick_ns);
     kap_snap_i64(w, c->position_ns);
@@ -348,6 +351,7 @@ static struct context read_saved_context(struct kap_snap *r)
     c.overlaps_replicas = flags & 4;
     c.is_entry_time = flags & 8;
     c.has_gap = flags & 16;
+    c.has_waited = flags & 32;
     c.pinned_ns = kap_snap_get_i64(r);
     c.tick_ns = kap_snap_get_i64(r);
     c.position_ns = kap_snap_get_i64(r);

@@ -11,6 +11,7 @@
 #include "base/data/line.h"
 #include "stream/runtime/failing_hosts.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
+#include "stream/runtime/waited_points.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -83,6 +84,8 @@ struct kap_groups *kap_node_groups(const struct kap_node *n)
 static _Thread_local int64_t pinned_ns;
 /* The points of that entry were resubmitted after a network partition. */
 static _Thread_local bool are_resubmitted;
+/* The value of kap_points_have_waited(). */
+static _Thread_local bool points_have_waited;
 /* When the write that this thread is processing has arrived, or 0. */
 static _Thread_local int64_t write_ns;
 
@@ -102,6 +105,17 @@ void kap_pin_entry(int64_t time_ns, bool is_resubmitted)
 {
     pinned_ns = time_ns;
     are_resubmitted = is_resubmitted;
+    points_have_waited = false;
+}
+
+void kap_set_points_waited(bool have_waited)
+{
+    points_have_waited = have_waited;
+}
+
+bool kap_points_have_waited(void)
+{
+    return points_have_waited;
 }
 
 void kap_set_write_time(int64_t time_ns)

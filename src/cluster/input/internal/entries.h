@@ -26,7 +26,9 @@ enum {
     /* The entry ends with a trailer (trailers.c). */
     CLUSTER_INPUT_TRAILER = 32,
     /* The proposing member has proposed this write in an earlier view, whose log may have it already. */
-    CLUSTER_INPUT_RESENT = 64
+    CLUSTER_INPUT_RESENT = 64,
+    /* The write has waited at its member (stream/runtime/waited_points.h). Release 0.7.0 ignores this flag. */
+    CLUSTER_INPUT_WAITED = 128
 };
 
 /* The decoded trailer of an entry. The strings point into the entry. All fields are zero if the entry has no
@@ -50,6 +52,8 @@ void cluster_input_put_source(struct kap_buf *out, unsigned flags, const struct 
 bool cluster_input_read_write(struct kap_str bytes, struct kap_write *ret);
 /* Returns true if the entry has the flag CLUSTER_INPUT_RESUBMITTED. */
 bool cluster_input_is_resubmitted(struct kap_str bytes);
+/* Returns true if the entry has the flag CLUSTER_INPUT_WAITED. */
+bool cluster_input_has_waited(struct kap_str bytes);
 /* Returns the description by which crash reports and the quarantine (base/daemon/quarantine.h) identify an entry.
  * `digest`, the replicated log's hash of the write, is used only if the entry has no trailer. */
 struct kap_work cluster_input_describe_work(struct kap_str bytes, uint64_t digest);

@@ -6,6 +6,7 @@
  * replica on another member is ahead, and when a user ends an alert. The aim is that no event is lost and none is sent
  * twice. */
 #include "stream/nodes/alert/alert_impl.h"
+#include "stream/runtime/waited_points.h"
 
 #include "base/memory/mem.h"
 #include "lang/lambda/input_types.h"
@@ -573,7 +574,9 @@ bool alert_sync_with_topic(struct kap_node *n, const struct state *s, struct gro
 
 void alert_note_level(const struct state *s, struct alerted *a, enum kap_level level, int64_t time_ns)
 {
-    a->seen_ns = time_ns;
+    /* An old point that has waited must not make the next point of its write look recent. */
+    if (time_ns > a->seen_ns || !a->seen_ns || !kap_points_have_waited())
+        a->seen_ns = time_ns;
     a->is_inherited = a->is_from_replica = false;
     add_level(s, a, level);
 }

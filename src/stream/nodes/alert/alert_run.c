@@ -10,6 +10,7 @@
 #include "base/encoding/json_member.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
 #include "stream/runtime/group_lifecycle/group_tracker.h"
+#include "stream/runtime/waited_points.h"
 
 /* Clients repeat a write at most this long after its points were measured, unless they have buffered an outage. */
 #define REPEATED_WRITES_NS (uint64_t)(2 * KAP_MINUTE)
@@ -70,15 +71,21 @@ static void send_event(struct kap_node *n, struct state *s, struct group *g, con
         alert_collect(n, s, g, ev);
 }
 
-/* Returns true if the verdict must be ignored because a window above the node is not full, or because its group is
- * retired. */
+/* Returns true if a newer message of the open alert was evaluated while this one was waiting at its server. */
+static bool is_overtaken(const struct kap_node *n, const struct alerted *a, int64_t time_ns)
+{
+    return time_ns < a->seen_ns && kap_points_have_waited() && !kap_was_far_ahead(n, a->seen_ns, time_ns);
+}
+
+/* Returns true if the verdict must be ignored because a window above the node is not full, because it would lower a
+ * level that is more recent, or because its group is retired. */
 static bool is_verdict_ignored(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                                const struct kap_alert_verdict *v, int64_t end_ns)
 {
     const bool is_ignored = (s->count_warmup.seen && alert_lacks_count(n, s, g, kg, v->level)) ||
                             (s->period_warmup.span_ns && alert_lacks_points(n, s, g, v, end_ns)) ||
                             (v->level < alert_current_level(g) &&
-                             (n->instance->is_cut_short ||
+                             (n->instance->is_cut_short || is_overtaken(n, g->alerted, end_ns) ||
                               kap_succession_is_warming_up(n, kg, g->alerted->first_ns, end_ns))) ||
                             (v->level != KAP_LEVEL_OK && kap_lifecycle_is_retired(n->instance, kg));
     if (is_ignored && g->kind == ALERTED) /* The alert still has data. */

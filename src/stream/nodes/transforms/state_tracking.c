@@ -7,6 +7,7 @@
 #include "stream/nodes/sources/query.h"
 #include "stream/runtime/lookback.h"
 #include "stream/runtime/snapshot.h"
+#include "stream/runtime/waited_points.h"
 
 /* Older versions are still read. Version 1 lacked the time of the latest point, and 2 lacked the streak of late
  * points. */
@@ -87,6 +88,7 @@ static struct kap_value update_streak(const struct state *s, struct streak *r, i
 
 /* Returns the value of the added field for a late point. A point for which the condition is true may join the current
  * streak. If it is false for a point within the current streak, that was interrupted, and restarts at its latest point.
+ * A point that has waited at its server restarts nothing, as that would end an alert which newer points have confirmed.
  * Points that do not join the current streak are tracked in the streak of late points. */
 static struct kap_value track_late(const struct state *s, struct group *g, int64_t time_ns, bool is_true)
 {
@@ -95,7 +97,7 @@ static struct kap_value track_late(const struct state *s, struct group *g, int64
         return kap_value_i(++current->count);
     if (is_true && current->is_true && time_ns >= current->since_ns)
         return kap_value_f((double)(time_ns - current->since_ns) / (double)s->cfg->unit_ns);
-    if (!is_true && current->is_true && time_ns >= current->since_ns) {
+    if (!is_true && current->is_true && time_ns >= current->since_ns && !kap_points_have_waited()) {
         current->since_ns = current->last_ns;
         current->count = 1;
     }
