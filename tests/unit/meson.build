@@ -251,6 +251,7 @@ unit_tests = {
     ],
     'protocol/replicated_log': [
         'joining',
+        'limits',
         'output_id',
         'responses',
         'wire',

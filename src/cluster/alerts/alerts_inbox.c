@@ -9,6 +9,7 @@
 
 #include "alerts/state/grouping/group_event.h"
 #include "alerts/state/events/rule.h"
+#include "base/daemon/problems.h"
 #include "base/time/duration.h"
 #include "base/memory/prefetch.h"
 #include "base/memory/mem.h"
@@ -181,8 +182,12 @@ static void pass_command(struct kap_alerts *a, const struct command *c)
     if (c->is_of_node)
         (void)alerts_submit_delayed(a, INT64_MAX);
     const uint64_t number = kap_replog_send_command(a->replog, kap_strn(c->bytes, c->n));
-    if (number == 0)
+    if (number == 0) {
         kap_log_often(KAP_LOG_ERROR, "alert", "a posted alert or a request was lost: too many wait for the leader");
+        kap_problem_raise(KAP_PROBLEM_ALERTS_REFUSED, KAP_STR("senders"),
+                          "posted alerts and requests are refused, because too many wait for a leader: restore the "
+                          "connections between the members");
+    }
     a->last_sent_command = number ? number : UINT64_MAX;
     if (a->is_started)
         alerts_execute_commands(a);

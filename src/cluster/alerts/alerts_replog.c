@@ -12,6 +12,7 @@
 #include "alerts/notify/destination.h"
 #include "alerts/state/grouping/group_event.h"
 #include "alerts/state/lifecycle/statements.h"
+#include "base/daemon/problems.h"
 #include "base/memory/mem.h"
 #include "cluster/alerts/stored_rows.h"
 
@@ -54,9 +55,13 @@ void alerts_replog_submit(struct kap_alerts *a, struct kap_event *ev)
         return;
     const struct kap_replog_event e = alerts_replog_make_event(kap_event_ref(ev));
     struct kap_error err;
-    if (kap_replog_submit(a->replog, &e, &err) != KAP_OK)
-        kap_log_often(KAP_LOG_ERROR, "alert", "an event was lost: too many are pending", kap_kv_n("topic", ev->topic),
-                      kap_kv_n("id", ev->id), kap_kv_s("err", err.msg));
+    if (kap_replog_submit(a->replog, &e, &err) == KAP_OK)
+        return;
+    kap_log_often(KAP_LOG_ERROR, "alert", "an event was lost: too many are pending", kap_kv_n("topic", ev->topic),
+                  kap_kv_n("id", ev->id), kap_kv_s("err", err.msg));
+    kap_problem_raise(KAP_PROBLEM_ALERTS_REFUSED, KAP_STR("tasks"),
+                      "events of tasks are dropped, because %s: repair the handler that kapacitor delivery list shows",
+                      err.msg);
 }
 
 /* Copies the key that the log has assigned into the decoded event, and returns that event. */

@@ -308,7 +308,9 @@ static enum kap_status check_entry(const struct kap_catalog *c, unsigned kind, s
     if (blob.n > KAP_CATALOG_BLOB_BYTES)
         return kap_fail(err, KAP_ELIMIT, "%s '%.*s' has %zu bytes, the limit is %d", kap_catalog_kind_name(kind),
                         KAP_STR_ARG(id), blob.n, KAP_CATALOG_BLOB_BYTES);
-    if (c->stats.entries >= KAP_CATALOG_ENTRIES && !catalog_find(c, kind, id))
+    /* People must still be able to acknowledge alerts and to replace members. Both kinds have limits of their own. */
+    const bool is_exempt = kind == KAP_CATALOG_SILENCE || kind == KAP_CATALOG_MEMBER;
+    if (c->stats.entries >= (size_t)KAP_CATALOG_ENTRIES * (is_exempt ? 2 : 1) && !catalog_find(c, kind, id))
         return kap_fail(err, KAP_ELIMIT, "the catalog holds %d entries, which is its limit", KAP_CATALOG_ENTRIES);
     return KAP_OK;
 }

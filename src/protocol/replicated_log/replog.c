@@ -129,7 +129,9 @@ enum kap_status kap_replog_submit(struct kap_replog *replog, const struct kap_re
     pending_prefetch(replog, given);
     replog_enter(replog);
     struct kap_replog_event ev = *given;
-    if (replog->stats.pending + replog->stats.proposals >= replog->config.max_pending) {
+    /* A flood of repeated levels for one failing handler must not displace the new alerts of all others. */
+    const size_t limit = replog->config.max_pending * (ev.level == ev.previous ? 1 : 2);
+    if (replog->stats.pending + replog->stats.proposals >= limit) {
         replog->io.release(replog->io.ctx, ev.decoded);
         replog->stats.refused++;
         return kap_fail(err, KAP_ELIMIT, "%zu alert events are pending", replog->stats.pending);

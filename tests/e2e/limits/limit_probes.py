@@ -78,7 +78,7 @@ def open_peer(test, respond):
 
 
 def constant(file, name):
-    """Only compares the page with the source: for a limit that takes hours or many machines to reach."""
+    """Only compares the page with the source: for a limit that a unit test plays, because a real server would need hours or many machines."""
     def probe(test, limit):
         value = re.search(rf'\b{name}(?: =)? ([^,;}}\n/]+)', (ROOT / file).read_text())[1]
         product, _, shift = value.partition('<<')

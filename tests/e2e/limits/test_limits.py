@@ -34,7 +34,7 @@ class Page(unittest.TestCase):
     def test_each_number_has_a_probe(self):
         self.assertEqual({what: len(limits) for what, limits in read_page().items()}, {what: len(probes) for what, probes in PROBES.items()})
 
-    def test_limits_that_are_not_played_are_those_of_the_source(self):
+    def test_limits_that_unit_tests_play_are_those_of_the_source(self):
         for what, limit, probe in list_probes('is_constant'):
             with self.subTest(what, limit=limit):
                 probe(self, limit)

@@ -439,6 +439,32 @@ TEST(limits)
     rig_free(r);
 }
 
+TEST(a_full_catalog_takes_changes_acknowledgements_and_members_and_recovers)
+{
+    struct rig *r = rig_new(1, false);
+    struct kap_catalog *c = r->m[0].catalog;
+    struct kap_error err;
+    rig_list_all(r);
+    for (int i = 1; i < KAP_CATALOG_ENTRIES; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%x", i);
+        kap_catalog_load(c, &(struct kap_catalog_entry){ KAP_CATALOG_TASK, kap_str(id), KAP_STR("v1"), .stamp = 1,
+                                                         .origin = kap_str(r->m[0].id) });
+    }
+    rig_put(r, 0, "last", "v1");
+    FAILS(kap_catalog_put(c, KAP_CATALOG_TASK, KAP_STR("new"), KAP_STR("v1"), 0, &err), &err,
+          "the catalog holds 1048576 entries, which is its limit");
+    rig_put(r, 0, "last", "v2");
+    OK(kap_catalog_put(c, KAP_CATALOG_SILENCE, KAP_STR("acknowledgement"), KAP_STR("v1"), 0, &err), &err);
+    OK(kap_catalog_put(c, KAP_CATALOG_MEMBER, KAP_STR("member"), KAP_STR("v1"), 0, &err), &err);
+    OK(kap_catalog_drop(c, KAP_CATALOG_MEMBER, KAP_STR("member"), 0, &err), &err);
+    for (const char *id = "123"; *id; id++)
+        OK(kap_catalog_drop(c, KAP_CATALOG_TASK, kap_strn(id, 1), 0, &err), &err);
+    rig_run(r, 11 * KAP_S); /* The tombstones are collected. */
+    rig_put(r, 0, "new", "v1");
+    rig_free(r);
+}
+
 TEST(what_cannot_be_read_costs_a_counter)
 {
     struct rig *r = three();
@@ -577,5 +603,7 @@ TEST(a_delayed_message_is_not_taken_for_a_clock_that_is_behind)
 
 int main(void)
 {
+    if (!getenv("KAP_SOAK")) /* It needs much memory. */
+        cmocka_set_skip_filter("a_full_catalog_*");
     return run_all_tests(NULL, NULL);
 }

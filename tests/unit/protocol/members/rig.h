@@ -497,11 +497,11 @@ static inline void rig_follow_lists(struct rig *r)
         struct rig_member *m = &r->m[i];
         if (!m->up || !m->members || !m->list_dirty)
             continue;
-        struct kap_str ids[RIG_MOST];
+        struct kap_str ids[KAP_MEMBERS_MAX];
         size_t n = 0;
         kap_members_claim_own_entry(m->members);
         m->list_dirty = false;
-        for (; n < kap_members_count(m->members) && n < RIG_MOST; n++)
+        for (; n < kap_members_count(m->members); n++)
             ids[n] = kap_str(kap_members_at(m->members, n)->id);
         kap_catalog_set_members(m->catalog, ids, n);
     }

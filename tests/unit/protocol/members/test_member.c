@@ -1,6 +1,7 @@
 #include "rig.h"
 
 #include "net/rpc/tls.h"
+#include "protocol/members/member_impl.h"
 
 static void add(struct rig *r, int by, int whom)
 {
@@ -249,6 +250,31 @@ TEST(a_member_that_has_missed_a_second_add_does_not_undo_it)
         assert_int_equal(count(r, i), 3);
     removed(r, 1, 2); /* A new removal still counts. */
     assert_false(together(r, 1, 2));
+    rig_free(r);
+}
+
+TEST(a_full_cluster_refuses_a_server_until_a_member_is_removed)
+{
+    struct rig *r = cluster_of(2);
+    struct kap_member_info absent = { .rpc_address = KAP_STR("absent:9091") };
+    for (int i = 2; i < KAP_MEMBERS_MAX - 1; i++) {
+        kap_uuid_random(&r->m[0].random, absent.id);
+        members_put(r->m[0].members, &absent, (uint64_t)i);
+    }
+    rig_run(r, 3 * KAP_S);
+    added(r, 0, 2);
+    for (int by = 0; by <= 2; by++) {
+        add(r, by, 3);
+        assert_int_equal(r->m[by].finished_status, KAP_ELIMIT);
+        assert_string_equal(r->m[by].finished_text, "a cluster has at most 128 members");
+        assert_int_equal(count(r, by), KAP_MEMBERS_MAX);
+    }
+    rig_put(r, 0, "cpu", "v1");
+    removed(r, 0, 1);
+    added(r, 0, 3);
+    rig_run(r, 20 * KAP_S);
+    assert_int_equal(count(r, 3), KAP_MEMBERS_MAX);
+    STR_EQ(rig_get(r, 3, "cpu"), "v1");
     rig_free(r);
 }
 
