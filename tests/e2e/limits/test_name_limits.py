@@ -77,31 +77,28 @@ class Names(Site):
             s['name'] == 'ingress' and s['tags']['measurement'] == 'system' and s['values']['points_received']
             for s in self.server.get('/debug/vars')['kapacitor'].values()))
 
-    def test_a_host_whose_points_are_refused_is_not_dead(self):
-        def keep_writing():
-            self.assertEqual(self.write('system,host=h1,new_tag=a load=1'), 400)
-            return self.scene.list_problems('DeadmanSuspended')
+    def keep_writing(self):
+        self.assertEqual(self.write('system,host=h1,new_tag=a load=1'), 400)
+        return self.scene.list_problems('DeadmanSuspended')
+
+    def suspend_deadman(self, host):
+        """The host's point is the last one that is accepted."""
         self.start()
         self.flood()
         self.write('\n'.join(f'requests,key{i}=a load=0' for i in range(NAMES // 32)), 'app')
         self.scene.define('dead', DEADMAN)
-        self.assertEqual(self.write('system,host=h1 load=1\nsystem,host=h1,new_tag=a load=1'), 400)
-        wait_for('the deadman leaves the host out', keep_writing, 60)
+        self.assertEqual(self.write(f'system,host={host} load=1\nsystem,host=h1,new_tag=a load=1'), 400)
+        wait_for('the deadman leaves the host out', self.keep_writing, 60)
+
+    def test_a_host_whose_points_are_refused_is_not_dead(self):
+        self.suspend_deadman('h1')
         self.assertEqual(self.list_pages(), [])
         self.await_page('dead h1')  # The host has really stopped now.
 
     def test_a_host_that_dies_meanwhile_is_reported_when_no_more_points_are_refused(self):
         """Refused points may be those of any host, so the problem pages instead for as long as they arrive."""
-        def keep_writing():
-            self.assertEqual(self.write('system,host=h1,new_tag=a load=1'), 400)
-            return self.scene.list_problems('DeadmanSuspended')
-        self.start()
-        self.flood()
-        self.write('\n'.join(f'requests,key{i}=a load=0' for i in range(NAMES // 32)), 'app')
-        self.scene.define('dead', DEADMAN)
-        self.assertEqual(self.write('system,host=h2 load=1\nsystem,host=h1,new_tag=a load=1'), 400)  # This is the last point of h2.
-        wait_for('the deadman leaves the host out', keep_writing, 60)
-        wait_equal('the problem pages', lambda: keep_writing() and self.scene.list_levels('WritesRefused', {}), ['CRITICAL'], 60)
+        self.suspend_deadman('h2')
+        wait_equal('the problem pages', lambda: self.keep_writing() and self.scene.list_levels('WritesRefused', {}), ['CRITICAL'], 60)
         self.assertIn('silent hosts may not be reported', json.dumps(self.scene.list_problems('WritesRefused')))
         self.scene.feed('system,host=h1 load=1')  # The writer is corrected.
         self.await_page('dead h2')

@@ -535,6 +535,21 @@ static int64_t check_heartbeat(const struct heartbeat *h, int64_t wall_ns, struc
     return due_ns;
 }
 
+/* Reads the next heartbeat that is not deleted into `ret`, and returns its rule for changes, or NULL at the end. `*i`
+ * is 0 for the first call. */
+static struct kap_heartbeat_rule *read_next_heartbeat(struct kap_topics *ts, size_t *i, struct kap_arena *arena,
+                                                      struct heartbeat *ret)
+{
+    struct kap_str name;
+    void *rule;
+    while (kap_map_next(ts->table.heartbeats, i, &name, &rule))
+        if (rule != &deleted_rule) {
+            *ret = read_heartbeat(ts, name, rule, arena);
+            return rule;
+        }
+    return NULL;
+}
+
 /* Keeps a step of the clock from making the ping of a cron job overdue. The job gets the time that it had left, but at
  * most its grace time. The last ping is not moved, as it could then count for a run that has really failed. */
 static void postpone_run(const struct heartbeat *h, struct kap_heartbeat_rule *rule, const struct kap_clock_step *step,
@@ -547,18 +562,15 @@ static void postpone_run(const struct heartbeat *h, struct kap_heartbeat_rule *r
 void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_step *step, struct kap_effects *effects)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    struct kap_str name;
-    void *rule;
-    for (size_t i = 0; kap_map_next(ts->table.heartbeats, &i, &name, &rule);) {
-        if (rule == &deleted_rule)
-            continue;
-        const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
+    struct kap_heartbeat_rule *rule;
+    struct heartbeat h;
+    for (size_t i = 0; (rule = read_next_heartbeat(ts, &i, arena, &h));) {
         if (h.rule->cron) {
             postpone_run(&h, rule, step, arena);
             continue;
         }
         if (h.rule->postponed_until_ns)
-            ((struct kap_heartbeat_rule *)rule)->postponed_until_ns += step->by_ns;
+            rule->postponed_until_ns += step->by_ns;
         const int64_t by_ns = h.last_ns ? kap_clock_step_get_shift(step, h.last_ns) : 0;
         if (by_ns)
             set_last_time(h.last_id, read_message(ts, KAP_STR(KAP_PINGS_TOPIC), h.last_id, arena).p, h.last_ns + by_ns,
@@ -581,14 +593,10 @@ static void postpone_for_pause(const struct heartbeat *h, struct kap_heartbeat_r
 void kap_heartbeats_note_pause(struct kap_topics *ts, int64_t from_ns, int64_t until_ns)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    struct kap_str name;
-    void *rule;
-    for (size_t i = 0; kap_map_next(ts->table.heartbeats, &i, &name, &rule);) {
-        if (rule == &deleted_rule)
-            continue;
-        const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
+    struct kap_heartbeat_rule *rule;
+    struct heartbeat h;
+    for (size_t i = 0; (rule = read_next_heartbeat(ts, &i, arena, &h));)
         postpone_for_pause(&h, rule, from_ns, until_ns, arena);
-    }
 }
 
 int64_t kap_heartbeats_check(struct kap_topics *ts, int64_t wall_ns)
