@@ -3,9 +3,12 @@
 
 usage: test_phone.py DEBUG_BUILD
 """
+import contextlib
 import json
+import os
 import pathlib
 import re
+import signal
 import subprocess
 import sys
 import time
@@ -296,6 +299,32 @@ class Calls(WithTwilio):
         a.kill()
         self.assertEqual([call.press('1'), call.press('1')], ['Press 1 to acknowledge.', 'Acknowledged.'])
         self.assertEqual(self.get_owners(b), {'db-1': 'ann'})
+
+    def test_a_key_and_a_link_that_have_waited_at_a_suspended_member_acknowledge_nothing(self):
+        def begin_post(url, form):
+            connection = self.enterContext(contextlib.closing(self.server.connect(60)))
+            connection.request('POST', url.removeprefix(self.server.url), urllib.parse.urlencode(form),
+                               {'Content-Type': 'application/x-www-form-urlencoded', 'X-Twilio-Signature': self.sign(url, form)})
+            return connection
+        self.start(('serverA', 'serverB'), ann=[make_contact(ANN), make_contact(BEN, call=False)])
+        self.write(97, 'db-1')
+        call, sms = wait_for('both have arrived', lambda: len(self.twilio.sent) > 1 and sorted(self.twilio.sent[:2], key=lambda n: n.kind), 40)
+        self.server.process.send_signal(signal.SIGSTOP)
+        try:
+            os.waitid(os.P_PID, self.server.process.pid, os.WSTOPPED | os.WNOWAIT)
+            key = begin_post(call.key_url, call.make_form(Digits='1'))
+            link = begin_post(sms.text.split()[-1], {'do': 'take'})
+            time.sleep(3)  # This is long enough to count as a pause.
+        finally:
+            self.server.process.send_signal(signal.SIGCONT)
+        self.assertIn('Nothing was acknowledged: this member was suspended', key.getresponse().read().decode())
+        refusal = link.getresponse()
+        self.assertEqual(refusal.status, 503)
+        self.assertIn('Nothing was changed: this member was suspended', refusal.read().decode())
+        wait_one_view(self.members)
+        self.assertEqual([self.get_owners(member) for member in self.members], [{}, {}])
+        wait_for('a new key press counts', lambda: call.press('1') == 'Acknowledged.', 40)
+        self.assertEqual(self.get_owners(), {'db-1': 'ann'})
 
 
 class Sms(WithTwilio):

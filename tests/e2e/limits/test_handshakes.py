@@ -120,6 +120,16 @@ class Handshakes(unittest.TestCase):
         self.assertEqual(self.post_alert(slow), b'200')
         self.server.stop()  # The other handshake is still unfinished.
 
+    def test_handshakes_that_stop_halfway_make_room_for_a_sender(self):
+        """The watchdog of idle connections ends them, although the library has no timeout for suspended ones."""
+        self.server.stop()
+        edit_config(self.server, '[http]\n', '[http]\nmax-connections = 16\n')
+        self.server.start(wait=False)
+        wait_for('the server is ready', self.is_ready, 60)
+        stalled = [self.begin_handshake() for _ in range(16)]
+        wait_for('the server has responded', lambda: self.count_served(stalled) == len(stalled), 60)
+        self.assertEqual(self.request('POST', '/api/v2/alerts', ALERTS)[0], 200)
+
     def test_a_few_clients_that_have_waited_are_no_overload(self):
         waiting = self.queue_clients(3)
         self.assertEqual([self.post_alert(client) for client in waiting], [b'200'] * 3)
