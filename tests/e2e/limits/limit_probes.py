@@ -372,6 +372,19 @@ def refuse_deliveries(test, limit):
     test.assertNotRegex(json.dumps(list_letters()), 'Oldest', 'the oldest letter is kept')
 
 
+@heavy
+def pile_up_events(test, limit):
+    """One host repeats its level to a handler that is down. The test's own alerts then show that changes still have room."""
+    test.scene.add_handler('failing', 'down', test.scene.open_sink(503))
+    test.scene.define('flood', "stream|from().measurement('flood')|alert().details('').crit(lambda: TRUE).topic('failing')")
+    began_ns = time.time_ns()
+    for first in range(0, limit + 1, 10_000):
+        if first < limit:
+            test.assertEqual(test.scene.list_problems('AlertsRefused'), [])
+        test.server.write('\n'.join(f'flood v=1 {began_ns + i}' for i in range(first, first + 10_000)))
+    wait_for('the problem pages', lambda: test.scene.list_levels('AlertsRefused', {'sender': 'tasks'}), 300)
+
+
 # Definitions
 
 def add_silence(make_members):
@@ -671,7 +684,7 @@ PROBES = {
     "one alert's sources and destinations": [share_alert, notify_many_handlers],
     "one alert's schedules": [page_schedules],
     'waiting on a member': [constant('src/protocol/replicated_log/commands.c', 'COMMANDS_MAX'),
-                            constant('src/protocol/replicated_log/replog.c', 'config->max_pending :')],
+                            pile_up_events],
     'dead letters of a member': [refuse_deliveries],
 
     'a cluster': [
