@@ -140,14 +140,16 @@ static void add_recipient(struct topics *all, const struct kap_recipient *to)
 }
 
 /* Reports a responder that may not be paged. It also becomes a problem, because senders do not read the warning in the
- * response. `why` ends a sentence that begins with the name. */
-static void report_responder(const struct call *call, struct kap_str name, const char *why, struct topics *all)
+ * response. `why` ends a sentence that begins with the name. The problem ends once its subject is a known name, so a
+ * responder that `is_excess` gets another subject. */
+static void report_responder(const struct call *call, struct kap_str name, const char *why, struct topics *all,
+                             bool is_excess)
 {
     all->unknown = name;
     all->warning = kap_str(
         kap_arena_printf(kap_request_arena(call->rq), "the responder \"%.*s\" %s", KAP_STR_ARG(name), why));
-    kap_problem_raise(KAP_PROBLEM_RESPONDER_UNKNOWN, name, "%s, so an alert for it went to the default topic",
-                      all->warning.p);
+    kap_problem_raise(KAP_PROBLEM_RESPONDER_UNKNOWN, is_excess ? KAP_STR("beyond the limit") : name,
+                      "%s, so an alert for it went to the default topic", all->warning.p);
 }
 
 /* Adds the topics of a responder, and reports it if it is unknown or ambiguous. */
@@ -157,7 +159,7 @@ static void add_responder(const struct call *call, struct kap_str name, struct t
     const struct kap_recipient to = kap_api_find_recipient(call->api, name, arena);
     add_recipient(all, &to);
     if (to.n == 0 || to.ambiguity)
-        report_responder(call, name, kap_api_explain_recipient(&to, arena), all);
+        report_responder(call, name, kap_api_explain_recipient(&to, arena), all, false);
 }
 
 /* Each responder gets the alert. If there is none, or one is unknown or left out, it also goes to the team that its key
@@ -171,7 +173,7 @@ static struct topics choose_topics(const struct call *call, const struct kap_ops
         report_responder(call, request->first_left_out,
                          kap_arena_printf(kap_request_arena(call->rq), "is beyond the limit of %d responders",
                                           KAP_OPSGENIE_RESPONDERS_MAX),
-                         &all);
+                         &all, true);
     if (request->nresponders && all.unknown.n == 0)
         return all;
     const struct kap_str token = kap_request_get_login(call->rq)->token;
