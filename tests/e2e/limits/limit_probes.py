@@ -78,7 +78,7 @@ def open_peer(test, respond):
 
 
 def constant(file, name):
-    """Only compares the page with the source: for a limit that takes hours or many machines to reach."""
+    """Only compares the page with the source: for a limit that a unit test plays, because a real server would need hours or many machines."""
     def probe(test, limit):
         value = re.search(rf'\b{name}(?: =)? ([^,;}}\n/]+)', (ROOT / file).read_text())[1]
         product, _, shift = value.partition('<<')
@@ -370,6 +370,19 @@ def refuse_deliveries(test, limit):
     wait_for('the last letter', lambda: 'Newest' in json.dumps(list_letters()), 60)
     test.assertEqual(len(list_letters()), limit)
     test.assertNotRegex(json.dumps(list_letters()), 'Oldest', 'the oldest letter is kept')
+
+
+@heavy
+def pile_up_events(test, limit):
+    """One host repeats its level to a handler that is down. The test's own alerts then show that changes still have room."""
+    test.scene.add_handler('failing', 'down', test.scene.open_sink(503))
+    test.scene.define('flood', "stream|from().measurement('flood')|alert().details('').crit(lambda: TRUE).topic('failing')")
+    began_ns = time.time_ns()
+    for first in range(0, limit + 1, 10_000):
+        if first < limit:
+            test.assertEqual(test.scene.list_problems('AlertsRefused'), [])
+        test.server.write('\n'.join(f'flood v=1 {began_ns + i}' for i in range(first, first + 10_000)))
+    wait_for('the problem pages', lambda: test.scene.list_levels('AlertsRefused', {'sender': 'tasks'}), 300)
 
 
 # Definitions
@@ -671,7 +684,7 @@ PROBES = {
     "one alert's sources and destinations": [share_alert, notify_many_handlers],
     "one alert's schedules": [page_schedules],
     'waiting on a member': [constant('src/protocol/replicated_log/commands.c', 'COMMANDS_MAX'),
-                            constant('src/protocol/replicated_log/replog.c', 'config->max_pending :')],
+                            pile_up_events],
     'dead letters of a member': [refuse_deliveries],
 
     'a cluster': [
