@@ -105,6 +105,14 @@ static enum kap_segment_end check_first_line(struct kap_str line, struct kap_str
     return has_version && memcmp(found.p, line.p, version) == 0 ? KAP_SEGMENT_IS_FOREIGN : KAP_SEGMENT_IS_DAMAGED;
 }
 
+/* Returns whether `found` begins like `line`, but with a lower version. That is the digit before the newline. */
+static bool is_earlier_version(struct kap_str line, struct kap_str found)
+{
+    const size_t version = line.n - 2;
+    return found.n >= line.n && memcmp(found.p, line.p, version) == 0 && found.p[version] >= '1' &&
+           found.p[version] < line.p[version] && found.p[version + 1] == '\n';
+}
+
 bool kap_segment_open(const struct kap_segment_format *f, const char *folder, uint64_t number,
                       struct kap_segment_reader *ret)
 {
@@ -117,7 +125,7 @@ bool kap_segment_open(const struct kap_segment_format *f, const char *folder, ui
     ret->format = f;
     ret->bytes = fstat(ret->fd, &st) == 0 ? (uint64_t)st.st_size : 0;
     const struct kap_str found = kap_segment_bytes(ret, 0, 2 * line.n);
-    const bool is_former = f->former_first_line && kap_str_has_prefix(found, kap_str(f->former_first_line));
+    const bool is_former = f->reads_earlier_versions && is_earlier_version(line, found);
     ret->end = is_former ? KAP_SEGMENT_CONTINUES : check_first_line(line, found);
     ret->has_first_line = ret->end == KAP_SEGMENT_CONTINUES;
     ret->at = f->head_bytes ? f->head_bytes(ret) : ret->has_first_line ? line.n : 0;

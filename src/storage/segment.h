@@ -38,8 +38,8 @@ struct kap_segment_format {
     struct kap_segment_record (*describe)(const char *record_head);
     /* Verifies the checksum of a whole record. */
     bool (*is_intact)(struct kap_str record);
-    /* Optional. The first line of an earlier version whose files are still read. */
-    const char *former_first_line;
+    /* Files whose first line has a lower version are read too. */
+    bool reads_earlier_versions;
 };
 
 /* --- File names --- */

@@ -51,12 +51,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct kap_own_series series;
     kap_own_series_init(&series);
     if (read_blocks(&series, names, in.in, &first)) {
-        KAP_AUTO_BUF struct kap_buf points = { 0 };
+        KAP_AUTO_BUF struct kap_buf points = { 0 }, compressed = { 0 };
         struct kap_logged_writer *writer = kap_logged_writer_new(100);
         const struct kap_logged_blocks blocks = kap_logged_write(writer, &first);
         kap_buf_add(&points, blocks.spans);
         kap_buf_add(&points, blocks.points);
-        expect(read_blocks(&series, blocks.names, kap_buf_str(&points), &again));
+        expect(
+            read_blocks(&series, kap_logged_compress_names(blocks.names, &compressed), kap_buf_str(&points), &again));
         expect_equal_points(&first, &again);
         kap_logged_writer_free(writer);
     }

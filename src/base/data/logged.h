@@ -11,6 +11,7 @@
  *
  *    names   ('f' database policy measurement | 's' family key | 't' family n (field type)... |
  *             'b' series shape size value...)...
+ *            or 'z' and such a list, compressed with Snappy
  *    points  0 n span... point...
  *    span    family, its number of points, the oldest time minus that of the previous span, the distance to the newest
  *    point   head [shape] [time] value...  if it is plain; without a shape, it has that of the previous plain point
@@ -82,6 +83,10 @@ struct kap_logged_blocks {
 
 /* Encodes the points of a batch, and returns them together with the names that this writer has not written before. */
 struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const struct kap_line_batch *b);
+
+/* Returns a block of names in its compressed form, which is stored in `scratch`. Returns `names` itself if that is
+ * short, or no longer than the compressed form. */
+struct kap_str kap_logged_compress_names(struct kap_str names, struct kap_buf *scratch);
 
 /* --- Reading --- */
 

@@ -13,10 +13,12 @@
 #include "base/data/cell.h"
 #include "base/data/line_private.h"
 #include "base/data/logged_float.h"
+#include "base/encoding/snappy.h"
 
 enum { VERSION_1_DISTANCE_SHIFT = 2 };
 /* So many series are looked up together, so that their misses of the processor's caches overlap. */
 enum { LOOKUP_SERIES = 32 };
+enum { MAX_SNAPPY_RATIO = 32 }; /* Snappy shrinks nothing to a 32nd, so a larger size shows damage. */
 
 struct kap_logged_span kap_logged_get_span(struct kap_reader *in, int64_t base_ns)
 {
@@ -159,6 +161,12 @@ static void resolve_series(struct kap_logged_names *names, size_t first)
 
 bool kap_logged_read_names(struct kap_logged_names *names, struct kap_str block)
 {
+    KAP_AUTO_BUF struct kap_buf decompressed = { 0 };
+    if (block.n > 0 && block.p[0] == 'z') {
+        if (!kap_snappy_decompress(kap_strn(block.p + 1, block.n - 1), MAX_SNAPPY_RATIO * block.n, &decompressed))
+            return false;
+        block = kap_buf_str(&decompressed);
+    }
     struct kap_reader in = { .in = block };
     const size_t known = names->nseries;
     if (!names->arena) {

@@ -15,6 +15,7 @@
 #include "base/data/binary.h"
 #include "base/data/cell.h"
 #include "base/data/logged_float.h"
+#include "base/encoding/snappy.h"
 
 /* A hash table that assigns consecutive numbers to the names of one kind. These are identified by a 64-bit hash.
  * Their addresses would not work, because series are evicted from the cache and shapes are freed with their batch. */
@@ -531,6 +532,17 @@ struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const str
     for (size_t i = 0; i < w->nspans; i++)
         kap_logged_put_span(&w->span_bytes, &w->spans[i], i ? w->spans[i - 1].oldest_ns : 0);
     return (struct kap_logged_blocks){ kap_buf_str(&w->names), kap_buf_str(&w->span_bytes), kap_buf_str(&w->points) };
+}
+
+struct kap_str kap_logged_compress_names(struct kap_str names, struct kap_buf *scratch)
+{
+    enum { MIN_COMPRESSED_BYTES = 256 };
+    if (names.n < MIN_COMPRESSED_BYTES)
+        return names;
+    kap_buf_reset(scratch);
+    kap_buf_addc(scratch, 'z');
+    kap_snappy_compress(names, scratch);
+    return scratch->n < names.n ? kap_buf_str(scratch) : names;
 }
 
 /* --- Creation and destruction --- */

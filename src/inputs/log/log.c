@@ -7,6 +7,7 @@
 #include "base/threads/activity.h"
 #include "base/time/duration.h"
 #include "base/system/files.h"
+#include "base/system/memory_size.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/threads/thread.h"
@@ -25,7 +26,7 @@
 #define RETRY_NS KAP_S   /* Points are left out for this long after a failed write, or when the disk is too slow. */
 /* How long the warning lasts after points were left out. */
 #define WARNING_NS KAP_MINUTE
-#define WAITING_BYTES (32u << 20) /* The most data that may be queued for the disk. */
+#define WAITING_BYTES (32u << 20) /* The most data that may be queued for the disk, unless the site is large. */
 /* Starting tasks rely on the log only if its limits are at least these. Otherwise it might delete points while a task
  * waits for them. */
 #define RELIABLE_BYTES (64u << 20)
@@ -35,15 +36,13 @@ enum {
     ENTRY_POINTS = 2048,
     /* A write buffer that has grown beyond this is freed after use. */
     KEPT_BUFFER_BYTES = 1 << 20,
-    /* A segment grows past its usual size until it is this many times as large as its names. It stops growing at the
-     * share of the log that FEWEST_SEGMENTS gives, or at MOST_NAME_BYTES, which the names of 30,000 Telegraf hosts
-     * reach. */
+    /* A segment grows past its usual size until it is this many times as large as its uncompressed names. It stops
+     * growing at the share of the log that FEWEST_SEGMENTS gives. */
     BYTES_PER_NAME_BYTE = 12,
     FEWEST_SEGMENTS = 4,
-    MOST_NAME_BYTES = 176 << 20,
-    /* The most memory for the baselines of a segment (base/data/logged.h), which is enough for 15,000 Telegraf
-     * hosts. */
-    BASELINE_BYTES = 64 << 20,
+    /* A segment ends when its names reach this part of the memory, as the writer and each reader have its dictionary.
+     * Only series that keep changing get there, because tasks need far more memory for a host than its names do. */
+    NAMES_MEMORY_DIVISOR = 16,
     /* The term of all entries, as this log is not replicated. */
     FIRST_TERM = 1,
 };
@@ -54,6 +53,7 @@ enum reason { DISK_IS_SLOW, DISK_FAILS };
 struct kap_input_log {
     const struct kap_clock *clock;
     int64_t age_ns;
+    uint64_t max_name_bytes; /* The limit of `name_bytes`. */
     pthread_t thread;
     bool has_thread;
     /* A timerfd that wakes the thread. Unlike a condition variable, it can be given a deadline while the thread
@@ -76,8 +76,8 @@ struct kap_input_log {
     struct kap_logged_writer *writer;
     /* Index of the latest entry. */
     uint64_t index;
-    /* Size of the current segment, and of the names in it. */
-    uint64_t bytes, name_bytes;
+    /* Size of the current segment, and the uncompressed size of the names in it and in the previous one. */
+    uint64_t bytes, name_bytes, previous_name_bytes;
     /* Time of the current segment's first entry. */
     int64_t began_ns;
     /* The position from kap_input_log_note_responses_from(). Each segment repeats it. */
@@ -122,7 +122,6 @@ static void put_entry(struct kap_input_log *log, enum kap_log_kind kind, int64_t
     kap_buf_add(&log->files.log.waiting, first);
     kap_buf_add(&log->files.log.waiting, second);
     log->bytes += KAP_ENTRY_HEAD_BYTES + e.body.n;
-    log->name_bytes += kind == KAP_ENTRY_NAMES ? e.body.n : 0;
     log->stats.last_ns = KAP_MAX(log->stats.last_ns, time_ns);
 }
 
@@ -138,9 +137,22 @@ static void put_number(struct kap_input_log *log, enum kap_log_kind kind, int64_
  * with many series it may grow past its usual size, until the names are a small part of it. */
 static bool is_segment_over(const struct kap_input_log *log, int64_t time_ns)
 {
-    const bool grows = log->bytes < BYTES_PER_NAME_BYTE * log->name_bytes && log->name_bytes < MOST_NAME_BYTES &&
+    const bool grows = log->bytes < BYTES_PER_NAME_BYTE * log->name_bytes &&
                        log->bytes < log->stats.most_bytes / FEWEST_SEGMENTS;
-    return kap_seglog_is_full(&log->files.log, grows ? 0 : log->bytes, (uint64_t)KAP_MAX(time_ns - log->began_ns, 0));
+    return log->name_bytes >= log->max_name_bytes ||
+           kap_seglog_is_full(&log->files.log, grows ? 0 : log->bytes, (uint64_t)KAP_MAX(time_ns - log->began_ns, 0));
+}
+
+/* Returns how much data may be queued for the disk. A new segment names all series within one interval of the hosts,
+ * just while the disk syncs the previous one. So the queue has space for that burst, however large the site is. */
+static uint64_t get_queue_limit(const struct kap_input_log *log)
+{
+    return KAP_MAX((uint64_t)WAITING_BYTES, KAP_MAX(log->name_bytes, log->previous_name_bytes) / 2);
+}
+
+static bool is_queue_full(const struct kap_input_log *log)
+{
+    return log->files.log.waiting.n >= get_queue_limit(log);
 }
 
 /* Begins a segment with an empty dictionary, and arranges for it to repeat the log's current state. */
@@ -149,7 +161,8 @@ static void begin_segment(struct kap_input_log *log, int64_t time_ns)
     log->noted_complete_ns = INT64_MAX;
     log->bookmarks.noted = 0;
     kap_logged_writer_free(log->writer);
-    log->writer = kap_logged_writer_new(BASELINE_BYTES);
+    log->writer = kap_logged_writer_new((uint32_t)KAP_MIN(log->max_name_bytes, (uint64_t)INT32_MAX));
+    log->previous_name_bytes = log->name_bytes;
     log->bytes = log->name_bytes = 0;
     log->began_ns = time_ns;
     put_entry(log, KAP_ENTRY_BEGIN, time_ns, KAP_STR(""), KAP_STR(""));
@@ -177,6 +190,7 @@ static void continue_segment(struct kap_input_log *log, int64_t time_ns)
 static void put_points(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read,
                        struct kap_str bookmark)
 {
+    KAP_AUTO_BUF struct kap_buf compressed = { 0 };
     struct kap_line_batch part = *points;
     if (log->knows_gaps && log->stats.complete_after_ns == INT64_MAX)
         log->stats.complete_after_ns = time_ns;
@@ -188,8 +202,9 @@ static void put_points(struct kap_input_log *log, int64_t time_ns, const struct 
             put_entry(log, KAP_ENTRY_LEFT_OUT, time_ns, KAP_STR(""), KAP_STR(""));
         log->is_leaving_out = false;
         const struct kap_logged_blocks blocks = kap_logged_write(log->writer, &part);
+        log->name_bytes += blocks.names.n;
         if (blocks.names.n)
-            put_entry(log, KAP_ENTRY_NAMES, time_ns, blocks.names, KAP_STR(""));
+            put_entry(log, KAP_ENTRY_NAMES, time_ns, kap_logged_compress_names(blocks.names, &compressed), KAP_STR(""));
         if (bookmark.n)
             put_entry(log, KAP_ENTRY_NEXT_BOOKMARK, time_ns, bookmark, KAP_STR(""));
         put_entry(log, is_read ? KAP_ENTRY_POINTS : KAP_ENTRY_UNREAD, time_ns, blocks.spans, blocks.points);
@@ -260,7 +275,7 @@ static void schedule_writing(void *input_log)
 /* Returns true if a starting task can count on reading from the log what is added now. */
 static bool is_reliable(const struct kap_input_log *log)
 {
-    return !log->is_failing && log->files.log.waiting.n < WAITING_BYTES && log->stats.most_bytes >= RELIABLE_BYTES &&
+    return !log->is_failing && !is_queue_full(log) && log->stats.most_bytes >= RELIABLE_BYTES &&
            (!log->age_ns || log->age_ns >= RELIABLE_NS);
 }
 
@@ -271,7 +286,7 @@ static bool add_points(struct kap_input_log *log, int64_t time_ns, const struct 
 {
     const int64_t now_ns = kap_clock_mono(log->clock);
     kap_lock(&log->lock);
-    if (log->files.log.waiting.n >= WAITING_BYTES)
+    if (is_queue_full(log))
         refuse_until(log, now_ns + RETRY_NS, DISK_IS_SLOW);
     const bool is_promised = is_buffered && is_reliable(log);
     if (is_promised)
@@ -353,7 +368,7 @@ void kap_input_log_note_responses_from(struct kap_input_log *log, int64_t positi
 void kap_input_log_add_response(struct kap_input_log *log, uint64_t key, int64_t code)
 {
     kap_lock(&log->lock);
-    if (log->stats.last_ns && log->files.log.waiting.n < WAITING_BYTES) {
+    if (log->stats.last_ns && !is_queue_full(log)) {
         continue_segment(log, log->stats.last_ns);
         put_number(log, KAP_ENTRY_RESPONSE, log->stats.last_ns, kap_strn((const char *)&key, sizeof key), code);
     }
@@ -383,7 +398,7 @@ void kap_input_log_resume(struct kap_input_log *log)
 /* Returns true unless the disk is too slow or has just failed. The caller holds `lock`. */
 static bool is_disk_usable(const struct kap_input_log *log, int64_t now_ns)
 {
-    return log->files.log.waiting.n < WAITING_BYTES && now_ns >= atomic_load(&log->refuses_until_ns);
+    return !is_queue_full(log) && now_ns >= atomic_load(&log->refuses_until_ns);
 }
 
 /* Records the bookmarks if they have changed. The entry has the time of the latest one, because members compare these
@@ -399,7 +414,7 @@ void kap_input_log_add_bookmark(struct kap_input_log *log, struct kap_str bookma
 {
     const int64_t now_ns = kap_clock_mono(log->clock);
     kap_lock(&log->lock);
-    if (log->files.log.waiting.n >= WAITING_BYTES)
+    if (is_queue_full(log))
         refuse_until(log, now_ns + RETRY_NS, DISK_IS_SLOW);
     const bool is_put = points->n && is_disk_usable(log, now_ns);
     if (ret_is_promised)
@@ -419,7 +434,7 @@ void kap_input_log_add_bookmark(struct kap_input_log *log, struct kap_str bookma
 bool kap_input_log_is_congested(struct kap_input_log *log)
 {
     kap_lock(&log->lock);
-    const bool is_congested = log->files.log.waiting.n >= WAITING_BYTES / 4 && log->files.log.waiting.n < WAITING_BYTES;
+    const bool is_congested = log->files.log.waiting.n >= WAITING_BYTES / 4 && !is_queue_full(log);
     kap_unlock(&log->lock);
     return is_congested;
 }
@@ -649,6 +664,7 @@ enum kap_status kap_input_log_open(const struct kap_input_log_options *opts, str
     struct kap_input_log *log = KAP_NEW(struct kap_input_log);
     log->clock = opts->clock;
     log->age_ns = log->stats.age_ns = opts->age_ns;
+    log->max_name_bytes = kap_read_memory_limit() / NAMES_MEMORY_DIVISOR;
     log->stats.most_bytes = opts->most_bytes;
     log->stats.complete_after_ns = INT64_MAX;
     kap_mutex_init(&log->files_lock, "log/log:files");

@@ -14,6 +14,7 @@
 #include "storage/damage.h"
 #include "storage/journal.h"
 
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 #define START_NS (1700000000 * KAP_S)
@@ -189,7 +190,7 @@ TEST_WITH(measurements_in_turn_come_back, begin, drop_test_dir)
 /* The checksum keeps damage from the decoder, but a file may have been made by anybody. */
 static void check_changed_blocks(struct kap_random *r)
 {
-    KAP_AUTO_BUF struct kap_buf lines = { 0 }, names = { 0 }, points = { 0 };
+    KAP_AUTO_BUF struct kap_buf lines = { 0 }, names = { 0 }, points = { 0 }, compressed = { 0 };
     struct writer w = { .parser = kap_line_parser_new() };
     struct kap_logged_writer *writer = kap_logged_writer_new(UINT32_MAX);
     kap_own_series_init(&w.series);
@@ -197,7 +198,7 @@ static void check_changed_blocks(struct kap_random *r)
         random_line(r, &lines);
     parse(&w, lines.p);
     const struct kap_logged_blocks blocks = kap_logged_write(writer, &w.batch);
-    kap_buf_add(&names, blocks.names);
+    kap_buf_add(&names, kap_random_below(r, 2) ? blocks.names : kap_logged_compress_names(blocks.names, &compressed));
     kap_buf_add(&points, blocks.spans);
     kap_buf_add(&points, blocks.points);
     struct kap_buf *changed = kap_random_below(r, 2) ? &names : &points;
@@ -250,18 +251,66 @@ TEST_WITH(the_entries_of_a_burst_are_written_at_its_end, begin, drop_test_dir)
     close_log(&w);
 }
 
+/* Adds a point for each of the hosts, whose names have 1,000 letters that cannot be compressed. */
+static void add_round(struct writer *w, int hosts)
+{
+    for (int host = 0; host < hosts; host++) {
+        KAP_AUTO_BUF struct kap_buf line = { 0 };
+        uint64_t letters = (uint64_t)host;
+        kap_buf_adds(&line, "m,host=");
+        for (int i = 0; i < 1000; i++) {
+            letters = kap_str_hash(kap_strn((const char *)&letters, sizeof letters));
+            kap_buf_addc(&line, (char)('a' + letters % 26));
+        }
+        kap_buf_adds(&line, " v=1 1");
+        add(w, line.p);
+    }
+}
+
 /* Their names take twice the size of a segment. */
 TEST_WITH(many_series_share_a_segment_with_their_later_points, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 1 << 20, 0);
-    for (int time = 1; time <= 15; time++) {
-        for (int host = 0; host < 64; host++) {
-            KAP_AUTO_FREE char *line = kap_asprintf("m,host=%01000d v=1 %d", host, time);
-            add(&w, line);
-        }
-    }
+    for (int round = 0; round < 15; round++)
+        add_round(&w, 64);
     assert_int_equal(kap_input_log_stats(w.log).segments, 1);
+    close_log(&w);
+}
+
+/* Returns the number of segments that two rounds with 1.5 MB of names begin, if the process may use so much memory. */
+static uint64_t count_new_segments(rlim_t memory_bytes)
+{
+    struct writer w;
+    struct rlimit former;
+    assert_int_equal(getrlimit(RLIMIT_RSS, &former), 0);
+    assert_int_equal(setrlimit(RLIMIT_RSS, &(struct rlimit){ memory_bytes, former.rlim_max }), 0);
+    open_log(&w, 1 << 30, 0);
+    assert_int_equal(setrlimit(RLIMIT_RSS, &former), 0);
+    const uint64_t before = kap_input_log_stats(w.log).segments;
+    add_round(&w, 1500);
+    add_round(&w, 1500);
+    const uint64_t after = kap_input_log_stats(w.log).segments;
+    close_log(&w);
+    return after - before;
+}
+
+TEST_WITH(only_the_memory_limits_the_names_of_a_segment, begin, drop_test_dir)
+{
+    assert_int_equal(count_new_segments(32 << 20), 1);
+    assert_int_equal(count_new_segments(16 << 20), 3);
+}
+
+TEST_WITH(similar_names_are_stored_compressed, begin, drop_test_dir)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 };
+    struct writer w;
+    open_log(&w, 1 << 30, 0);
+    for (int i = 0; i < 100; i++)
+        kap_buf_addf(&lines, "cpu,cpu=cpu%d,datacenter=frankfurt,host=web-17.example.com,role=frontend v=1 1\n", i);
+    add(&w, lines.p);
+    assert_in_range(kap_input_log_stats(w.log).bytes, 1, lines.n / 4);
+    has(lines.p);
     close_log(&w);
 }
 
@@ -515,9 +564,19 @@ TEST_WITH(a_segment_of_another_format_stays_as_it_is, begin, drop_test_dir)
     off_t first, second;
     struct stat st;
     KAP_AUTO_FREE char *path = two_writes(true, &first, &second);
-    change_byte(path, KAP_LOG_FIRST_LINE_BYTES - 2, '3');
+    change_byte(path, KAP_LOG_FIRST_LINE_BYTES - 2, '4');
     assert_int_equal(goes_on_with("m v=3 3\n"), 0);
     assert_true(stat(path, &st) == 0 && st.st_size > second);
+}
+
+/* Version 2, which releases 0.5.0 to 0.7.0 wrote, differs only in that its names are never compressed. */
+TEST_WITH(the_segments_of_version_2_are_read_and_continued, begin, drop_test_dir)
+{
+    off_t first, second;
+    KAP_AUTO_FREE char *path = two_writes(true, &first, &second);
+    KAP_AUTO_FREE char *written = read_lines(NULL, INT64_MIN, INT64_MAX), *all = kap_asprintf("%sm v=3 3\n", written);
+    change_byte(path, KAP_LOG_FIRST_LINE_BYTES - 2, '2');
+    assert_int_equal(goes_on_with(all), 0);
 }
 
 /* Release 0.4.0 wrote these lines twice: before a stop, which sealed the segment, and before a kill. */
