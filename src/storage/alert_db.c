@@ -125,7 +125,8 @@ static const struct kap_db_schema schema = {
 
 /* How long a change waits so that it is logged together with others. */
 #define LINGER_NS KAP_MS
-#define APPLY_NS (5 * KAP_S) /* How long a change is kept from SQLite. Most events are deleted within this time. */
+#define APPLY_NS (5 * KAP_S)      /* How long a change is kept from SQLite. Most events are deleted within this time. */
+#define QUIET_APPLY_NS KAP_MINUTE /* The same while there are few changes. */
 
 /* Queues an operation that has no name and no callback, and changes no state. */
 static void queue_steps(struct kap_alert_db *db, const struct kap_db_step *steps, size_t n)
@@ -226,7 +227,8 @@ enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **re
                           "these were states of alerts, pending notifications or dead letters. A member of a cluster "
                           "takes the first two from the others",
                           NULL, err));
-    KAP_TRY(kap_write_behind_open(path, &schema, (struct kap_write_behind_times){ LINGER_NS, APPLY_NS }, &db, err));
+    const struct kap_write_behind_times times = { LINGER_NS, APPLY_NS, QUIET_APPLY_NS };
+    KAP_TRY(kap_write_behind_open(path, &schema, times, &db, err));
     struct kap_alert_db *a = KAP_NEW(struct kap_alert_db);
     a->db = db;
     a->events = kap_map_new();

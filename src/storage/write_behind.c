@@ -565,9 +565,10 @@ static bool apply_older(struct kap_write_behind *b)
 
 /* The log thread's schedule, by the monotonic clock. */
 struct schedule {
-    /* The earliest times to sync the log, to retry a failed write, to poll a busy database, and to pass on the older
-     * operations. */
-    int64_t sync, retry, poll, apply;
+    /* The earliest times to sync the log, to retry a failed write, and to poll a busy database. */
+    int64_t sync, retry, poll;
+    /* When the log last switched files. The older operations wait from then on, as many will be cancelled soon. */
+    int64_t switched;
 };
 
 /* Returns when the next group is to be logged: 0 for at once, or INT64_MAX if there is no work. The caller holds the
@@ -590,11 +591,12 @@ static int64_t next_database_time(const struct kap_write_behind *b, const struct
         return INT64_MAX;
     const bool at_once = b->apply_waiters || b->bytes > b->deferred_bytes;
     const int64_t burst_end_ns = b->bytes > BURST_BYTES ? b->busy_at_ns + b->times.apply_ns / CALM_DIVISOR : INT64_MAX;
+    const int64_t wait_ns = KAP_MAX(b->times.apply_ns, b->bytes > BURST_BYTES ? 0 : b->times.quiet_apply_ns);
     if (b->older.first)
-        return KAP_MAX(t->poll, at_once ? 0 : KAP_MIN(t->apply, burst_end_ns));
+        return KAP_MAX(t->poll, at_once ? 0 : KAP_MIN(t->switched + wait_ns, burst_end_ns));
     if (kap_redo_bytes(b->redo) > LOG_BYTES || (b->recent.first && at_once))
         return t->poll;
-    return b->recent.first ? KAP_MAX(t->poll, KAP_MIN(b->recent_at_ns + b->times.apply_ns, burst_end_ns)) : INT64_MAX;
+    return b->recent.first ? KAP_MAX(t->poll, KAP_MIN(b->recent_at_ns + wait_ns, burst_end_ns)) : INT64_MAX;
 }
 
 /* Frees the memory that a burst has left in the free list and in the table of names. */
@@ -641,8 +643,7 @@ static void *run_log_thread(void *arg)
         } else if (next_database_time(b, &t) <= now) {
             const bool has_older = b->older.first, has_progressed = has_older ? apply_older(b) : switch_log_file(b);
             t.poll = has_progressed ? 0 : now_ns() + POLL_MS * KAP_MS;
-            /* After a switch, wait before passing operations on, because many of them will be cancelled soon. */
-            t.apply = has_older ? t.apply : now_ns() + b->times.apply_ns;
+            t.switched = has_older ? t.switched : now_ns();
         } else {
             wait_until(b, KAP_MIN(KAP_MIN(next_group_time(b, &t), t.sync), next_database_time(b, &t)));
         }

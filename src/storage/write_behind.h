@@ -1,5 +1,5 @@
 /* A write-behind queue in front of a SQLite database (storage/db.h), used for alert.db. Operations reach the database
- * some seconds late, and are durable in a redo log (storage/redo.h) meanwhile. An operation that is replaced or
+ * seconds or minutes late, and are durable in a redo log (storage/redo.h) meanwhile. An operation that is replaced or
  * cancelled within that time costs the database nothing. This matters because most alert events are delivered and
  * deleted within milliseconds.
  *
@@ -23,6 +23,9 @@ struct kap_write_behind_times {
     /* An operation stays only in the log for between this time and twice this time. It reaches the database earlier at
      * the end of a burst. */
     int64_t apply_ns;
+    /* If it is longer, this replaces `apply_ns` while few operations are waiting. A commit writes each changed page
+     * twice, so a trickle of small commits would write many times the size of its operations. */
+    int64_t quiet_apply_ns;
 };
 /* Opens the database, after applying what the previous process has left in the log. If the disk is too full for that, a
  * copy of the database in memory is used until there is space. */

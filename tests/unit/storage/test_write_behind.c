@@ -170,6 +170,27 @@ TEST_WITH(test_the_database_follows_by_itself, make_test_dir, drop_test_dir)
     kap_write_behind_close(b);
 }
 
+TEST_WITH(few_operations_wait_for_more_before_they_reach_the_database, make_test_dir, drop_test_dir)
+{
+    enum { BURST = 3000 };
+    KAP_AUTO_FREE char *path = test_path("a.db"), *long_text = kap_asprintf("%0200d", 0);
+    struct kap_write_behind *b;
+    struct kap_error err;
+    OK(kap_write_behind_open(path, &schema, (struct kap_write_behind_times){ LINGER_NS, LINGER_NS, KAP_HOUR }, &b,
+                             &err),
+       &err);
+    put(b, 0, "v", "");
+    flush(b);
+    usleep(100000);
+    assert_rows(b, "");
+    for (int64_t k = 1; k <= BURST; k++)
+        put(b, k, long_text, "");
+    for (int i = 0; i < 60000 && count(b, "SELECT count(*), '' FROM t") == 0; i++)
+        usleep(1000);
+    assert_true(count(b, "SELECT count(*), '' FROM t") > 0);
+    kap_write_behind_close(b);
+}
+
 /* Reads numbers from a pipe until `want`, or its end; the last one, or -1. */
 static int64_t read_until(int fd, int64_t want)
 {
