@@ -3,8 +3,8 @@
  *
  * The points of a series have the same fields, with similar values. So the fields of one point are stored as the
  * *base*, and a row with the same names and types has only its changes from that. The rows form a queue of bytes. If
- * the selector ranks its points, each row has a tail, so that the queue can be shortened from either side. The format
- * exists only in memory:
+ * the selector ranks its points, each row has a tail, so that the queue can be shortened from either side. In memory
+ * the format is:
  *
  *    row      size of the body, body, tail
  *    body     number of the point << 1 | HAS_CHANGES, and then either changes or field...
@@ -12,7 +12,12 @@
  *    field    ID of the name << 4 | IS_ZERO | type, and the value unless it is zero
  *    tail     rank (8 bytes), size of the row (4)
  *
- * Points are numbered by kap_other_fields.popped plus their index in the window. */
+ * Points are numbered by kap_other_fields.popped plus their index in the window. A snapshot has the same changes, but
+ * spells out the names, as their IDs differ between processes:
+ *
+ *    saved    time of the latest point, number of fields of the base, (name, type, value)..., saved row...
+ *    row      index of the point << 1 | HAS_CHANGES, rank if rows have tails, and then either the size of the changes
+ *             and the changes, or the number of fields and (name, type, value)... */
 #include "stream/runtime/other_fields.h"
 
 #include "base/memory/mem.h"
@@ -95,9 +100,11 @@ static struct kap_other_fields *new_queue(const struct kap_point *p, const struc
     const size_t bytes = sizeof(struct kap_other_fields) + p->nfields * sizeof(struct base_field);
     struct kap_other_fields *o = kap_calloc(1, bytes);
     struct base_field *base = (struct base_field *)o->rows;
-    for (const struct kap_field *f = p->fields; f < p->fields + p->nfields; f++)
+    for (uint32_t i = 0; i < p->nfields; i++) {
+        const struct kap_field *f = &p->fields[i];
         if (f->key != keep->selected)
             base[o->nbase++] = (struct base_field){ f->key->id, (uint8_t)f->v.type, get_bits(&f->v) };
+    }
     o->from = o->to = o->nbase * sizeof *base;
     o->bytes = bytes;
     o->tail_bytes = keep->rank == KAP_RANK_NONE ? 0 : TAIL_BYTES;
@@ -162,7 +169,7 @@ static void read_changes(struct kap_reader *in, const struct kap_other_fields *o
     const struct base_field *base = (const struct base_field *)o->rows;
     const struct kap_str changed = kap_get_raw(in, (o->nbase + 7) / 8, "changes");
     KAP_GROW(ret->v, ret->cap, ret->n + o->nbase);
-    for (uint32_t i = 0; i < o->nbase; i++) {
+    for (uint32_t i = 0; i < o->nbase && !in->bad; i++) {
         struct kap_field *f = &ret->v[ret->n++];
         f->key = kap_sym_at(base[i].name);
         f->v.type = (enum kap_type)base[i].type;
@@ -289,4 +296,116 @@ void kap_other_fields_read(const struct kap_other_fields *o, size_t index, size_
         read_changes(&in, o, ret);
     while (in.in.n > 0)
         read_field(&in, ret);
+}
+
+/* --- Snapshots --- */
+
+static void save_field(struct kap_buf *out, const struct kap_field *f)
+{
+    kap_add_str(out, kap_sym_str(f->key));
+    char *const to = kap_buf_reserve(out, kap_value_max_bytes(&f->v));
+    out->n += (size_t)(kap_put_value(to, &f->v) - to);
+}
+
+/* Replaces the content of `ret` with a saved list of fields. Their strings are copied into `strings`. */
+static void load_fields(struct kap_reader *in, struct kap_arena *strings, struct kap_field_buf *ret)
+{
+    ret->n = 0;
+    for (size_t left = kap_get_count(in, "fields"); left > 0; left--) {
+        const struct kap_str name = kap_get_bytes(in, "name");
+        const struct kap_value v = kap_get_value(in, strings);
+        if (in->bad)
+            return;
+        kap_field_buf_add(ret, kap_sym(name), v);
+    }
+}
+
+/* Appends the row at the reader's position, and advances past it. `fields` is a scratch buffer. */
+static void save_row(const struct kap_other_fields *o, struct kap_reader *rows, struct kap_field_buf *fields,
+                     struct kap_buf *out)
+{
+    struct kap_reader body = { .in = kap_get_bytes(rows, "body") };
+    const struct kap_str tail = kap_get_raw(rows, o->tail_bytes, "tail");
+    const uint64_t head = kap_get_u64(&body, "number");
+    kap_add_u64(out, head - (o->popped << 1));
+    if (tail.n)
+        kap_buf_addn(out, tail.p, sizeof(double));
+    if (head & HAS_CHANGES) {
+        kap_add_str(out, body.in);
+        return;
+    }
+    for (fields->n = 0; body.in.n > 0;)
+        read_field(&body, fields);
+    kap_add_u64(out, fields->n);
+    for (uint32_t i = 0; i < fields->n; i++)
+        save_field(out, &fields->v[i]);
+}
+
+void kap_other_fields_save(const struct kap_other_fields *o, struct kap_buf *out)
+{
+    const struct base_field *base = (const struct base_field *)o->rows;
+    struct kap_field_buf fields = { 0 };
+    kap_add_i64(out, o->latest_ns);
+    kap_add_u64(out, o->nbase);
+    for (uint32_t i = 0; i < o->nbase; i++) {
+        struct kap_value v = { .type = (enum kap_type)base[i].type, .i = (int64_t)base[i].bits };
+        if (v.type == KAP_STRING)
+            v.s = KAP_STR("");
+        else if (v.type == KAP_BOOL)
+            v = kap_value_b(base[i].bits != 0);
+        save_field(out, &(struct kap_field){ kap_sym_at(base[i].name), v });
+    }
+    for (struct kap_reader rows = { .in = kap_strn(o->rows + o->from, o->to - o->from) }; rows.in.n > 0;)
+        save_row(o, &rows, &fields, out);
+    kap_field_buf_done(&fields);
+}
+
+/* Reads the rest of a saved row that begins with `head`, and sets `body` to its body. `strings` and `fields` are
+ * scratch space. */
+static void load_body(const struct kap_other_fields *o, uint64_t head, struct kap_reader *in, struct kap_arena *strings,
+                      struct kap_field_buf *fields, struct kap_buf *body)
+{
+    kap_buf_reset(body);
+    kap_add_u64(body, head);
+    if (head & HAS_CHANGES) {
+        struct kap_reader changes = { .in = kap_get_bytes(in, "changes") };
+        kap_buf_add(body, changes.in);
+        fields->n = 0;
+        read_changes(&changes, o, fields); /* Later readers rely on this check. */
+        if (changes.bad || changes.in.n > 0)
+            kap_reader_fail(in, "changes");
+        return;
+    }
+    load_fields(in, strings, fields);
+    for (uint32_t i = 0; i < fields->n; i++) {
+        char *const to = kap_buf_reserve(body, KAP_U64_BYTES + kap_value_max_bytes(&fields->v[i].v));
+        body->n += (size_t)(put_field(to, &fields->v[i]) - to);
+    }
+}
+
+struct kap_other_fields *kap_other_fields_load(struct kap_str saved, size_t points, enum kap_rank rank)
+{
+    KAP_AUTO_ARENA struct kap_arena *strings = kap_arena_new_small();
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    struct kap_field_buf fields = { 0 };
+    struct kap_reader in = { .in = saved };
+    const int64_t latest_ns = kap_get_i64(&in, "time");
+    load_fields(&in, strings, &fields);
+    struct kap_other_fields *o = new_queue(&(struct kap_point){ .fields = fields.v, .nfields = fields.n },
+                                           &(struct kap_columns){ .rank = rank });
+    o->latest_ns = latest_ns;
+    uint64_t next_index = 0;
+    while (in.in.n > 0) {
+        const uint64_t head = kap_get_u64(&in, "number");
+        const double row_rank = o->tail_bytes ? kap_get_f64(&in, "rank") : NAN;
+        if (head >> 1 < next_index)
+            kap_reader_fail(&in, "number");
+        next_index = (head >> 1) + 1;
+        load_body(o, head, &in, strings, &fields, &body);
+        o = append_row(o, kap_buf_str(&body), row_rank);
+    }
+    kap_field_buf_done(&fields);
+    if (in.bad || next_index != points || points == 0) /* The last point always has a row. */
+        kap_free(KAP_STEAL(o));
+    return o;
 }

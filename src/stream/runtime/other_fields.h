@@ -37,4 +37,10 @@ void kap_other_fields_pop(struct kap_other_fields *o, size_t points);
  * changes. `*cursor` speeds up reading in order. It must be 0, or the value left by a call for an earlier point. */
 void kap_other_fields_read(const struct kap_other_fields *o, size_t index, size_t *cursor, struct kap_field_buf *ret);
 
+/* Appends the rows to `out` for a snapshot, in nearly the form that they have in memory. */
+void kap_other_fields_save(const struct kap_other_fields *o, struct kap_buf *out);
+/* Reads them back for a window of `points` points, whose selector has the rule `rank`. The caller owns the result,
+ * which is NULL if the input is invalid. */
+struct kap_other_fields *kap_other_fields_load(struct kap_str saved, size_t points, enum kap_rank rank);
+
 #endif

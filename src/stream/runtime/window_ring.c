@@ -463,14 +463,18 @@ int64_t kap_ring_newest_time(const struct kap_ring *r)
     return newest_ns;
 }
 
+void kap_ring_drop_others(struct kap_ring *r)
+{
+    r->bytes -= r->others ? r->others->bytes : 0;
+    kap_free(KAP_STEAL(r->others));
+}
+
 void kap_ring_pop(struct kap_ring *r, size_t n)
 {
-    if (r->others && n < r->n) {
+    if (r->others && n < r->n)
         kap_other_fields_pop(r->others, n);
-    } else if (r->others) {
-        r->bytes -= r->others->bytes;
-        kap_free(KAP_STEAL(r->others));
-    }
+    else if (r->others)
+        kap_ring_drop_others(r);
     if (r->counts && n < r->n) {
         kap_point_counts_pop(r->counts, n);
     } else if (r->counts) {
@@ -732,6 +736,18 @@ void kap_ring_save(const struct kap_ring *r, struct kap_snap *w)
             save_chunk(r, c, w);
 }
 
+void kap_ring_save_packed(const struct kap_ring *r, const struct kap_columns *keep, struct kap_snap *w)
+{
+    KAP_AUTO_BUF struct kap_buf others = { 0 };
+    struct kap_ring columns = *r;
+    columns.others = NULL;
+    kap_ring_save(&columns, w);
+    kap_snap_sym(w, keep->selected);
+    kap_snap_byte(w, (uint8_t)keep->rank);
+    kap_other_fields_save(r->others, &others);
+    kap_snap_bytes(w, kap_buf_str(&others));
+}
+
 /* A column that was decoded from a snapshot. Bit i of `present` says whether v[i] is set. */
 struct loaded_column {
     const struct kap_sym *key;
@@ -862,4 +878,17 @@ void kap_ring_load(struct kap_ring *r, struct kap_snap *in, const struct kap_col
             left -= n > left ? left : n;
         }
     kap_field_buf_done(&fields);
+}
+
+bool kap_ring_load_packed(struct kap_ring *r, struct kap_snap *in, const struct kap_columns *keep)
+{
+    kap_ring_load(r, in, &(struct kap_columns){ .all = true, .tags = keep->tags, .fold = keep->fold });
+    const struct kap_sym *selected = kap_snap_get_sym(in);
+    const uint8_t rank = kap_snap_get_byte(in);
+    const struct kap_str others = kap_snap_get_bytes(in);
+    if (!in->bad && selected && rank <= KAP_RANK_LATEST)
+        r->others = kap_other_fields_load(others, r->n, (enum kap_rank)rank);
+    in->bad |= !r->others;
+    r->bytes += r->others ? r->others->bytes : 0;
+    return selected == keep->selected && rank == keep->rank;
 }

@@ -137,6 +137,14 @@ int64_t kap_ring_span_time(const struct kap_ring_span *span, uint32_t i);
 
 /* Writes the ring's points to a node's snapshot. */
 void kap_ring_save(const struct kap_ring *r, struct kap_snap *w);
+/* These two functions save and load a ring that has `others`, which stay packed. That is several times smaller and
+ * faster than kap_ring_save(). Loading needs an empty ring, and restores all fields that were saved. It returns whether
+ * they were packed for the selector of `keep`. If not, the ring may be read, but must get no further points until
+ * kap_ring_drop_others(). On invalid input it sets `in->bad`. */
+void kap_ring_save_packed(const struct kap_ring *r, const struct kap_columns *keep, struct kap_snap *w);
+bool kap_ring_load_packed(struct kap_ring *r, struct kap_snap *in, const struct kap_columns *keep);
+/* Frees `others`, if the ring has them. Its points then have only the fields in their columns. */
+void kap_ring_drop_others(struct kap_ring *r);
 /* Appends the points from a snapshot, with the columns in `keep`. If the snapshot's version is 1 it expects the old
  * format, which is point by point, and otherwise that of kap_ring_save(). On invalid input it sets `in->bad`. */
 void kap_ring_load(struct kap_ring *r, struct kap_snap *in, const struct kap_columns *keep);

@@ -39,9 +39,9 @@
 #include <assert.h>
 
 /* Older versions are still read. Version 1 stored points one by one, 2 lacked `was_emitted_early`, and 3 lacked
- * `keeps_late_points`. Version 5 adds the counts of a folded ring. Other windows write version 4, which release 0.7.0
- * reads too. */
-enum { UNFOLDED_VERSION = 4, SNAPSHOT_VERSION = 5 };
+ * `keeps_late_points`. Version 5 adds the counts of a folded ring. Version 6 is for a ring with packed fields
+ * (other_fields.h), and has such counts too. Other windows write version 4, which release 0.7.0 reads too. */
+enum { UNFOLDED_VERSION = 4, FOLDED_VERSION = 5, SNAPSHOT_VERSION = 6 };
 
 /* Snapshots have these flags in the upper half of `emitted_points`, which release 0.7.0 ignores. */
 #define SAVED_SILENT (UINT64_C(1) << 32)
@@ -954,7 +954,7 @@ static void add_needed_columns(const struct kap_graph_node *node, struct kap_col
     kap_columns_below(node, c);
 }
 
-static void save_group(const struct group *g, uint8_t version, struct kap_buf *out)
+static void save_group(const struct state *s, const struct group *g, uint8_t version, struct kap_buf *out)
 {
     struct kap_snap w = kap_snap_writer(out, version);
     kap_snap_sym(&w, g->name);
@@ -965,7 +965,10 @@ static void save_group(const struct group *g, uint8_t version, struct kap_buf *o
     kap_snap_byte(&w, g->keeps_late_points);
     kap_snap_u64(&w, g->emitted_points | (g->phase == PHASE_SILENT ? SAVED_SILENT : 0) |
                          (g->follows_silence ? SAVED_FOLLOWS_SILENCE : 0));
-    kap_ring_save(&g->ring, &w);
+    if (version == SNAPSHOT_VERSION)
+        kap_ring_save_packed(&g->ring, &s->keep, &w);
+    else
+        kap_ring_save(&g->ring, &w);
     if (version > UNFOLDED_VERSION)
         kap_fold_save(&g->ring, &w);
 }
@@ -982,7 +985,7 @@ static void save_unfolded(struct state *s, const struct group *g, struct kap_gro
         kap_ring_push(&unfolded.ring, &p, &s->keep);
     unfolded.emitted_points = (uint32_t)(unfolded.ring.n -
                                          kap_fold_count_points(&g->ring, KAP_MIN(g->emitted_points, g->ring.n)));
-    save_group(&unfolded, UNFOLDED_VERSION, out);
+    save_group(s, &unfolded, UNFOLDED_VERSION, out);
     kap_ring_done(&unfolded.ring);
 }
 
@@ -994,19 +997,22 @@ static void save_state(struct kap_node *n, void *state, void *gs, struct kap_gro
         kap_columns_save(&s->keep, out);
     if (!kg || g->phase == PHASE_NEW)
         return;
-    if (s->keep.fold == KAP_FOLD_NONE) {
-        save_group(g, UNFOLDED_VERSION, out);
-    } else if (kap_saving_has_older_reader()) {
+    const bool is_folded = s->keep.fold != KAP_FOLD_NONE;
+    const uint8_t version = g->ring.others ? SNAPSHOT_VERSION : is_folded ? FOLDED_VERSION : UNFOLDED_VERSION;
+    if (!kap_saving_has_older_reader()) {
+        save_group(s, g, version, out);
+    } else if (is_folded) {
         /* Members of this release load both in this order, and so continue with the exact state. */
         save_unfolded(s, g, kg, out);
-        save_group(g, SNAPSHOT_VERSION, kap_saving_get_supplement(n, KAP_SUPPLEMENT_THIRD));
+        save_group(s, g, version, kap_saving_get_supplement(n, KAP_SUPPLEMENT_THIRD));
     } else {
-        save_group(g, SNAPSHOT_VERSION, out);
+        save_group(s, g, UNFOLDED_VERSION, out);
     }
 }
 
-/* Folds the points that were loaded from an older snapshot, as if they had just arrived. */
-static void fold_loaded(const struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg)
+/* Stores the loaded points again, as if they had just arrived. This folds those of an older snapshot, and converts
+ * those that were saved for another script. */
+static void store_again(const struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg)
 {
     struct kap_ring loaded = take_ring(g);
     struct kap_point p = { .name = g->name, .group = kg };
@@ -1020,6 +1026,23 @@ static void fold_loaded(const struct kap_node *n, struct state *s, struct group 
             store_point(n, s, g, &p);
     }
     kap_ring_done(&loaded);
+}
+
+/* Reads the points of a group into its empty ring. */
+static void load_ring(const struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg,
+                      struct kap_snap *r)
+{
+    bool fits_script = true;
+    if (r->version == SNAPSHOT_VERSION)
+        fits_script = kap_ring_load_packed(&g->ring, r, &s->keep);
+    else
+        kap_ring_load(&g->ring, r, &s->keep);
+    if (r->version > UNFOLDED_VERSION)
+        kap_fold_load(&g->ring, r);
+    if (g->ring.counts && !fits_script) /* accepts_state() has made sure that only the folded field is read. */
+        kap_ring_drop_others(&g->ring);
+    else if (!fits_script || (r->version <= UNFOLDED_VERSION && s->keep.fold != KAP_FOLD_NONE))
+        store_again(n, s, g, kg);
 }
 
 /* Returns whether a snapshot has all fields that the nodes below read, after the script has changed. */
@@ -1051,11 +1074,7 @@ static enum kap_status load_state(struct kap_node *n, void *state, void *gs, str
     g->emitted_points = (uint32_t)emitted;
     g->follows_silence = emitted & SAVED_FOLLOWS_SILENCE;
     kap_ring_done(&g->ring);
-    kap_ring_load(&g->ring, &r, &s->keep);
-    if (r.version > UNFOLDED_VERSION)
-        kap_fold_load(&g->ring, &r);
-    else if (s->keep.fold != KAP_FOLD_NONE)
-        fold_loaded(n, s, g, kg);
+    load_ring(n, s, g, kg, &r);
     g->phase = !g->name ? PHASE_NEW : emitted & SAVED_SILENT ? PHASE_SILENT : PHASE_OPEN;
     if (s->silence_ns && g->phase == PHASE_OPEN &&
         is_later_by(kap_node_now(n), add_saturating(g->next_emit_ns, s->silence_ns), STALE_NS))

@@ -375,6 +375,56 @@ TEST(a_checkpoint_of_0_7_0_becomes_partial_results)
     kap_runner_free(rig);
 }
 
+/* The first values are the largest of `v` and the smallest of `w`. */
+TEST(an_edit_converts_the_fields_that_were_packed_for_another_selector)
+{
+    static const struct {
+        const char *before, *after, *result;
+    } edits[] = {
+        { "percentile('v', 50.0)", "max('v')", "{a=1,max=9,s=\"first\",w=0}" },
+        { "percentile('v', 50.0)", "min('w')", "{a=1,min=0,s=\"first\",v=9}" },
+        { "percentile('v', 50.0)", "percentile('w', 20.0)", "{a=1,percentile=0,s=\"first\",v=9}" },
+        { "percentile('v', 50.0)", "sum('a')", "{sum=13}" },
+        { "max('v')", "max('v')|eval(lambda: \"max\").as('x')", "{max=9}" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(edits); i++) {
+        KAP_AUTO_BUF struct kap_buf out = { 0 };
+        struct kap_runner *rig = open_aligned("period(10s).every(10s)", edits[i].before, false, &out);
+        write_seconds(rig, "v=9,w=0,a=1,s=\"first\"", 1, 2);
+        write_seconds(rig, "v=3,w=1,a=2,s=\"later\"", 2, 6);
+        rig = move_state(rig, open_aligned("period(10s).every(10s)", edits[i].after, false, &out));
+        write_seconds(rig, "v=5,w=2,a=4,s=\"last\"", 9, 11);
+        if (!strstr(out.p, edits[i].result))
+            fail_msg("%s became %s: %s", edits[i].before, edits[i].after, out.p);
+        kap_runner_free(rig);
+    }
+}
+
+/* Returns the version of the window's first record for the group, which is the one that release 0.7.0 reads. */
+static int find_window_version(const struct kap_buf *state)
+{
+    static const char measurement[] = "\1\1\0\0\0\0\0\0\0m";
+    const char *found = memmem(state->p, state->n, measurement, sizeof measurement - 1);
+    assert_non_null(found);
+    return found[-1];
+}
+
+TEST(other_fields_are_saved_packed_unless_a_member_runs_the_previous_release)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 }, packed = { 0 }, for_older = { 0 };
+    struct kap_runner *rig = open_aligned("period(1h).every(1m)", "percentile('v', 95.0)", false, &out);
+    write_seconds(rig, "v=0,a=1i,b=2i,c=3i,d=4i,e=5i,f=6i", 1, 501);
+    write_seconds(rig, "v=0,a=2i,b=2i,c=3i,d=4i,e=5i,f=6i", 501, 1001);
+    kap_runner_save(rig, &packed);
+    kap_saving_set_has_older_reader(true);
+    kap_runner_save(rig, &for_older);
+    kap_saving_set_has_older_reader(false);
+    assert_in_range(packed.n, 1000 * 8, 1000 * 16);
+    assert_int_equal(find_window_version(&packed), 6);
+    assert_int_equal(find_window_version(&for_older), 4);
+    kap_runner_free(rig);
+}
+
 static struct kap_runner *open_function(const char *function)
 {
     KAP_AUTO_BUF struct kap_buf script = { 0 };

@@ -219,7 +219,36 @@ TEST(one_number_at_equal_distances_takes_ten_bytes)
     model_done(&m);
 }
 
-/* The fields change by amounts of all sizes, and some points lack a field or have another type. */
+/* Replaces the ring with one that is loaded from its snapshot. A copy of that with a changed byte must be refused, or
+ * be readable. */
+static void reload_packed(struct kap_ring *ring, const struct kap_columns *keep, const struct model *m,
+                          struct kap_random *r)
+{
+    KAP_AUTO_BUF struct kap_buf saved = { 0 };
+    struct kap_snap w = kap_snap_writer(&saved, 6), in;
+    kap_ring_save_packed(ring, keep, &w);
+    kap_ring_done(ring);
+    assert_int_equal(kap_snap_reader(&in, kap_buf_str(&saved), 6, NULL), KAP_OK);
+    assert_true(kap_ring_load_packed(ring, &in, keep));
+    assert_int_equal(kap_snap_end(&in, NULL), KAP_OK);
+
+    struct kap_ring damaged = { 0 };
+    struct kap_field_buf fields = { 0 };
+    struct kap_point p = { .group = m->group };
+    saved.p[1 + kap_random_below(r, saved.n - 1)] = (char)kap_random_below(r, 256);
+    assert_int_equal(kap_snap_reader(&in, kap_buf_str(&saved), 6, NULL), KAP_OK);
+    (void)kap_ring_load_packed(&damaged, &in, keep);
+    size_t points = 0;
+    for (struct kap_ring_iter it = kap_ring_begin(&damaged); kap_ring_next(&damaged, &it, &fields, &p);)
+        points++;
+    assert_true(in.bad || points == ring->n);
+    kap_field_buf_done(&fields);
+    kap_ring_done(&damaged);
+    assert_int_equal(damaged.bytes, 0);
+}
+
+/* The fields change by amounts of all sizes, and some points lack a field or have another type. Every other run goes
+ * through snapshots. */
 TEST(a_selectors_ring_keeps_the_other_fields)
 {
     static const int64_t numbers[] = { 0, 1, -1, 4096, -8192, INT64_MAX, INT64_MIN, INT64_MAX / 2 + 2 };
@@ -250,6 +279,8 @@ TEST(a_selectors_ring_keeps_the_other_fields)
             const size_t popped = i % 40 ? 0 : kap_random_below(&r, m.n);
             kap_ring_pop(&ring, popped);
             model_pop(&m, popped);
+            if (seed % 2 && i % 7 == 0)
+                reload_packed(&ring, &keep, &m, &r);
         }
         struct kap_point got = { .group = m.group };
         struct kap_ring_iter it = kap_ring_begin(&ring);
