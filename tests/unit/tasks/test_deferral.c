@@ -14,8 +14,11 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
-/* The log is empty, so there is no credit. Its count of points is taken to have wrapped around since the checkpoint. */
-static bool is_postponed(struct kap_input_log *log, int minutes, uint64_t points)
+enum { STATE_BYTES = 100 << 20 };
+
+/* The log is empty. Its count of points is taken to have wrapped around since the checkpoint, and its count of bytes
+ * since the last round. */
+static bool is_postponed(struct kap_input_log *log, int minutes, uint64_t points, uint64_t logged_bytes)
 {
     struct kap_services services = { .alerts_are_stored = true };
     struct kap_tasks t = { .opt = { .clock = &kap_clock_system,
@@ -25,8 +28,9 @@ static bool is_postponed(struct kap_input_log *log, int minutes, uint64_t points
     struct kap_round_task task = {
         .position_ns = 1,
         .change_count = 1,
-        .running = { .is_replayable = true, .saved_bytes = 1 << 30, .log_at_save = kap_tasks_sample_input_log(&t) }
+        .running = { .is_replayable = true, .saved_bytes = STATE_BYTES, .log_at_save = kap_tasks_sample_input_log(&t) }
     };
+    t.log_at_last_round.written_bytes -= logged_bytes;
     task.running.log_at_save.mono_ns -= minutes * KAP_MINUTE;
     task.running.log_at_save.points -= points;
     kap_tasks_postpone_large(&t, &task, 1);
@@ -39,11 +43,22 @@ TEST_WITH(more_points_to_replay_allow_fewer_rounds, make_test_dir, drop_test_dir
     struct kap_error err;
     OK(kap_input_log_open(&(struct kap_input_log_options){ test_dir, 1 << 30, 0, &kap_clock_system }, &log, &err),
        &err);
-    assert_true(is_postponed(log, 28, 2000000));
-    assert_false(is_postponed(log, 29, 2000000));
-    assert_true(is_postponed(log, 8, 14000000));
-    assert_false(is_postponed(log, 9, 3000000));
-    assert_false(is_postponed(log, 1, 15000000));
+    assert_true(is_postponed(log, 28, 2000000, 0));
+    assert_false(is_postponed(log, 29, 2000000, 0));
+    assert_true(is_postponed(log, 8, 14000000, 0));
+    assert_false(is_postponed(log, 9, 3000000, 0));
+    assert_false(is_postponed(log, 1, 15000000, 0));
+    kap_input_log_close(log);
+}
+
+TEST_WITH(a_state_is_saved_when_the_log_has_grown_by_twice_its_size, make_test_dir, drop_test_dir)
+{
+    struct kap_input_log *log;
+    struct kap_error err;
+    OK(kap_input_log_open(&(struct kap_input_log_options){ test_dir, 1 << 30, 0, &kap_clock_system }, &log, &err),
+       &err);
+    assert_true(is_postponed(log, 1, 1000, UINT64_C(2) * STATE_BYTES - 1));
+    assert_false(is_postponed(log, 1, 1000, UINT64_C(2) * STATE_BYTES));
     kap_input_log_close(log);
 }
 
