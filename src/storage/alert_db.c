@@ -125,8 +125,8 @@ static const struct kap_db_schema schema = {
 
 /* How long a change waits so that it is logged together with others. */
 #define LINGER_NS KAP_MS
-#define APPLY_NS (5 * KAP_S)      /* How long a change is kept from SQLite. Most events are deleted within this time. */
-#define QUIET_APPLY_NS KAP_MINUTE /* The same while there are few changes. */
+#define APPLY_NS (5 * KAP_S) /* How long a change is kept from SQLite. Most events are deleted within this time. */
+#define QUIET_APPLY_NS (5 * KAP_MINUTE) /* The same while there are few changes. */
 
 /* Queues an operation that has no name and no callback, and changes no state. */
 static void queue_steps(struct kap_alert_db *db, const struct kap_db_step *steps, size_t n)

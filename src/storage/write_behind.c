@@ -49,7 +49,7 @@ enum {
     /* Interval for polling a database that is busy. */
     POLL_MS = 5,
     /* More bytes of operations count as a burst, which is passed to the database as soon as it is over. */
-    BURST_BYTES = 256 << 10,
+    BURST_BYTES = 1 << 20,
     /* A burst is over when less than this has arrived within `apply_ns` / CALM_DIVISOR. */
     CALM_BYTES = 128 << 10,
     CALM_DIVISOR = 5,

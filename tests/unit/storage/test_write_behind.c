@@ -172,7 +172,7 @@ TEST_WITH(test_the_database_follows_by_itself, make_test_dir, drop_test_dir)
 
 TEST_WITH(few_operations_wait_for_more_before_they_reach_the_database, make_test_dir, drop_test_dir)
 {
-    enum { BURST = 3000 };
+    enum { BURST = 8000 };
     KAP_AUTO_FREE char *path = test_path("a.db"), *long_text = kap_asprintf("%0200d", 0);
     struct kap_write_behind *b;
     struct kap_error err;
