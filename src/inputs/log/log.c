@@ -56,10 +56,10 @@ struct kap_input_log {
     uint64_t max_name_bytes; /* The limit of `name_bytes`. */
     pthread_t thread;
     bool has_thread;
+    _Atomic bool is_closing;
     /* A timerfd that wakes the thread. Unlike a condition variable, it can be given a deadline while the thread
      * sleeps. */
     int timer;
-    _Atomic bool is_closing;
 
     /* Protects `retention` and `files`, except `files.log.waiting`. Take it before `lock`. */
     kap_mutex files_lock;

@@ -304,6 +304,7 @@ static void save_field(struct kap_buf *out, const struct kap_field *f)
 {
     kap_add_str(out, kap_sym_str(f->key));
     char *const to = kap_buf_reserve(out, kap_value_max_bytes(&f->v));
+    assert(to); /* The buffer has no size limit. */
     out->n += (size_t)(kap_put_value(to, &f->v) - to);
 }
 
