@@ -2,10 +2,10 @@
  * saves the states of all tasks. It may leave a state out if replaying the input log (the recent points on disk) from
  * the older checkpoint would restore it exactly.
  *
- * Two bytes that the log writes earn one byte of credit for writing large states, and the state with the oldest
- * checkpoint is saved first. So each is saved once the log has grown by twice their total size before compression, and
- * the writing is spread over the rounds. A state is saved earlier if its replay would be long, or if the log might not
- * have all its points. internal.h declares the functions. */
+ * Each byte that the log writes earns one byte of credit for writing large states, and the state with the oldest
+ * checkpoint is saved first. So each is saved once the log has grown by their total size, and the writing is spread
+ * over the rounds. A state is saved earlier if its replay would be long, or if the log might not have all its points.
+ * internal.h declares the functions. */
 #include "tasks/internal.h"
 
 #include "base/daemon/problems.h"
@@ -19,8 +19,6 @@ enum {
     LARGE_BYTES = 16 << 10,
     /* A smaller total of large states is not worth a longer replay. */
     MIN_TOTAL_BYTES = 4 << 20,
-    /* The log earns one byte of credit with so many bytes. */
-    LOG_BYTES_PER_CREDIT = 2,
     /* A checkpoint is postponed for at most this many rounds. */
     MAX_POSTPONED_ROUNDS = 30,
     /* It is postponed for fewer rounds once there are this many points to replay: 10 minutes of 1,000 Telegraf
@@ -29,6 +27,8 @@ enum {
     LONG_REPLAY_ROUNDS = 10,
     /* Most points to replay: 5 minutes of 10,000 Telegraf hosts. */
     MAX_REPLAY_POINTS = 15000000,
+    /* The points to replay may take this part of the log. With its default size, that is 11 million of Telegraf. */
+    LOG_DIVISOR = 3,
 };
 
 void kap_tasks_note_graph(struct kap_tasks *t, struct kap_str id, struct kap_graph *graph)
@@ -72,9 +72,9 @@ static bool is_candidate(const struct kap_round_task *task)
 }
 
 /* Returns whether, at the next round, the input log will still have all points since the checkpoint at `saved`, and not
- * too many to replay. It assumes that the log grows as much as in the last round, and allows only half of its capacity
- * in case the input grows. If the log has deleted segments, its present size counts as its capacity, because the disk
- * may be full. */
+ * too many to replay. It assumes that the log grows as much as in the last round, and allows only a part of its
+ * capacity in case the input grows. If the log has deleted segments, its present size counts as its capacity, because
+ * the disk may be full. */
 static bool can_replay(const struct kap_tasks *t, const struct kap_input_log_stats *log,
                        const struct kap_input_log_sample *saved)
 {
@@ -85,7 +85,7 @@ static bool can_replay(const struct kap_tasks *t, const struct kap_input_log_sta
                              log->complete_after_ns >= saved->last_ns;
     const int max_rounds = points < LONG_REPLAY_POINTS ? MAX_POSTPONED_ROUNDS : LONG_REPLAY_ROUNDS;
     return !has_new_gap && log->left_out == saved->left_out &&
-           bytes < (log->deleted_ns ? log->bytes : log->most_bytes) / 2 && points < MAX_REPLAY_POINTS &&
+           bytes < (log->deleted_ns ? log->bytes : log->most_bytes) / LOG_DIVISOR && points < MAX_REPLAY_POINTS &&
            age_ns / max_rounds < t->opt.checkpoint_interval_ns && (!log->age_ns || age_ns < log->age_ns / 2);
 }
 
@@ -102,8 +102,8 @@ void kap_tasks_postpone_large(struct kap_tasks *t, struct kap_round_task *v, siz
     int64_t total_bytes = 0;
     for (size_t i = 0; i < n; i++)
         total_bytes += is_candidate(&v[i]) ? (int64_t)v[i].running.saved_bytes : 0;
-    const int64_t logged_bytes = (int64_t)(now.written_bytes - t->log_at_last_round.written_bytes);
-    t->credit_bytes = KAP_MIN(t->credit_bytes + logged_bytes / LOG_BYTES_PER_CREDIT, total_bytes);
+    t->credit_bytes = KAP_MIN(t->credit_bytes + (int64_t)(now.written_bytes - t->log_at_last_round.written_bytes),
+                              total_bytes);
     if (total_bytes >= MIN_TOTAL_BYTES && may_postpone(t)) {
         const struct kap_input_log_stats log = kap_input_log_stats(t->opt.backfill.log);
         bool is_credit_spent = false;

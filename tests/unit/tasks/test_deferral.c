@@ -14,8 +14,6 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
-enum { STATE_BYTES = 100 << 20 };
-
 /* The log is empty. Its count of points is taken to have wrapped around since the checkpoint, and its count of bytes
  * since the last round. */
 static bool is_postponed(struct kap_input_log *log, int minutes, uint64_t points, uint64_t logged_bytes)
@@ -28,7 +26,7 @@ static bool is_postponed(struct kap_input_log *log, int minutes, uint64_t points
     struct kap_round_task task = {
         .position_ns = 1,
         .change_count = 1,
-        .running = { .is_replayable = true, .saved_bytes = STATE_BYTES, .log_at_save = kap_tasks_sample_input_log(&t) }
+        .running = { .is_replayable = true, .saved_bytes = 1 << 30, .log_at_save = kap_tasks_sample_input_log(&t) }
     };
     t.log_at_last_round.written_bytes -= logged_bytes;
     task.running.log_at_save.mono_ns -= minutes * KAP_MINUTE;
@@ -51,14 +49,14 @@ TEST_WITH(more_points_to_replay_allow_fewer_rounds, make_test_dir, drop_test_dir
     kap_input_log_close(log);
 }
 
-TEST_WITH(a_state_is_saved_when_the_log_has_grown_by_twice_its_size, make_test_dir, drop_test_dir)
+TEST_WITH(a_state_is_saved_before_its_points_take_a_third_of_the_log, make_test_dir, drop_test_dir)
 {
     struct kap_input_log *log;
     struct kap_error err;
     OK(kap_input_log_open(&(struct kap_input_log_options){ test_dir, 1 << 30, 0, &kap_clock_system }, &log, &err),
        &err);
-    assert_true(is_postponed(log, 1, 1000, UINT64_C(2) * STATE_BYTES - 1));
-    assert_false(is_postponed(log, 1, 1000, UINT64_C(2) * STATE_BYTES));
+    assert_true(is_postponed(log, 1, 1000, 340 << 20));
+    assert_false(is_postponed(log, 1, 1000, 342 << 20));
     kap_input_log_close(log);
 }
 
