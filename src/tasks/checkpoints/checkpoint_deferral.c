@@ -27,6 +27,8 @@ enum {
     LONG_REPLAY_ROUNDS = 10,
     /* Most points to replay: 5 minutes of 10,000 Telegraf hosts. */
     MAX_REPLAY_POINTS = 15000000,
+    /* The points to replay may take this part of the log. With its default size, that is 11 million of Telegraf. */
+    LOG_DIVISOR = 3,
 };
 
 void kap_tasks_note_graph(struct kap_tasks *t, struct kap_str id, struct kap_graph *graph)
@@ -70,9 +72,9 @@ static bool is_candidate(const struct kap_round_task *task)
 }
 
 /* Returns whether, at the next round, the input log will still have all points since the checkpoint at `saved`, and not
- * too many to replay. It assumes that the log grows as much as in the last round, and allows only half of its capacity
- * in case the input grows. If the log has deleted segments, its present size counts as its capacity, because the disk
- * may be full. */
+ * too many to replay. It assumes that the log grows as much as in the last round, and allows only a part of its
+ * capacity in case the input grows. If the log has deleted segments, its present size counts as its capacity, because
+ * the disk may be full. */
 static bool can_replay(const struct kap_tasks *t, const struct kap_input_log_stats *log,
                        const struct kap_input_log_sample *saved)
 {
@@ -83,7 +85,7 @@ static bool can_replay(const struct kap_tasks *t, const struct kap_input_log_sta
                              log->complete_after_ns >= saved->last_ns;
     const int max_rounds = points < LONG_REPLAY_POINTS ? MAX_POSTPONED_ROUNDS : LONG_REPLAY_ROUNDS;
     return !has_new_gap && log->left_out == saved->left_out &&
-           bytes < (log->deleted_ns ? log->bytes : log->most_bytes) / 2 && points < MAX_REPLAY_POINTS &&
+           bytes < (log->deleted_ns ? log->bytes : log->most_bytes) / LOG_DIVISOR && points < MAX_REPLAY_POINTS &&
            age_ns / max_rounds < t->opt.checkpoint_interval_ns && (!log->age_ns || age_ns < log->age_ns / 2);
 }
 

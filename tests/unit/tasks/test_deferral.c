@@ -14,8 +14,9 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
-/* The log is empty, so there is no credit. Its count of points is taken to have wrapped around since the checkpoint. */
-static bool is_postponed(struct kap_input_log *log, int minutes, uint64_t points)
+/* The log is empty. Its count of points is taken to have wrapped around since the checkpoint, and its count of bytes
+ * since the last round. */
+static bool is_postponed(struct kap_input_log *log, int minutes, uint64_t points, uint64_t logged_bytes)
 {
     struct kap_services services = { .alerts_are_stored = true };
     struct kap_tasks t = { .opt = { .clock = &kap_clock_system,
@@ -27,6 +28,7 @@ static bool is_postponed(struct kap_input_log *log, int minutes, uint64_t points
         .change_count = 1,
         .running = { .is_replayable = true, .saved_bytes = 1 << 30, .log_at_save = kap_tasks_sample_input_log(&t) }
     };
+    t.log_at_last_round.written_bytes -= logged_bytes;
     task.running.log_at_save.mono_ns -= minutes * KAP_MINUTE;
     task.running.log_at_save.points -= points;
     kap_tasks_postpone_large(&t, &task, 1);
@@ -39,11 +41,22 @@ TEST_WITH(more_points_to_replay_allow_fewer_rounds, make_test_dir, drop_test_dir
     struct kap_error err;
     OK(kap_input_log_open(&(struct kap_input_log_options){ test_dir, 1 << 30, 0, &kap_clock_system }, &log, &err),
        &err);
-    assert_true(is_postponed(log, 28, 2000000));
-    assert_false(is_postponed(log, 29, 2000000));
-    assert_true(is_postponed(log, 8, 14000000));
-    assert_false(is_postponed(log, 9, 3000000));
-    assert_false(is_postponed(log, 1, 15000000));
+    assert_true(is_postponed(log, 28, 2000000, 0));
+    assert_false(is_postponed(log, 29, 2000000, 0));
+    assert_true(is_postponed(log, 8, 14000000, 0));
+    assert_false(is_postponed(log, 9, 3000000, 0));
+    assert_false(is_postponed(log, 1, 15000000, 0));
+    kap_input_log_close(log);
+}
+
+TEST_WITH(a_state_is_saved_before_its_points_take_a_third_of_the_log, make_test_dir, drop_test_dir)
+{
+    struct kap_input_log *log;
+    struct kap_error err;
+    OK(kap_input_log_open(&(struct kap_input_log_options){ test_dir, 1 << 30, 0, &kap_clock_system }, &log, &err),
+       &err);
+    assert_true(is_postponed(log, 1, 1000, 340 << 20));
+    assert_false(is_postponed(log, 1, 1000, 342 << 20));
     kap_input_log_close(log);
 }
 
