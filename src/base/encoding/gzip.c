@@ -1,5 +1,6 @@
 /* Implements the gzip streams of base/encoding/gzip.h with Intel's ISA-L library. zlib is only used to parse gzip
- * headers that have optional fields or arrive in parts. */
+ * headers that have optional fields or arrive in parts. A small member that has arrived whole is read by libdeflate,
+ * because ISA-L builds large decoding tables that pay off only for long streams. */
 #include "base/encoding/gzip.h"
 
 #include "base/memory/mem.h"
@@ -7,6 +8,7 @@
 #include <assert.h>
 #include <endian.h>
 #include <isa-l.h>
+#include <libdeflate.h>
 #include <zlib.h>
 
 #define GZIP_WINDOW_BITS (15 + 16) /* zlib's windowBits: the largest window, and a gzip header. */
@@ -178,21 +180,18 @@ bool kap_unpacker_is_complete(const struct kap_unpacker *u)
 
 size_t kap_gunzip_member(struct kap_str from, char *to, size_t capacity)
 {
-    assert(capacity <= UINT32_MAX);
-    uint32_t text_bytes; /* A member ends with this number. */
-    if (!has_plain_header(from) || from.n > PART_BYTES)
+    uint32_t text_bytes;         /* A member ends with this number. */
+    if (!has_plain_header(from)) /* libdeflate does not verify the optional checksum of a header. */
         return 0;
     memcpy(&text_bytes, from.p + from.n - sizeof text_bytes, sizeof text_bytes);
-    if (le32toh(text_bytes) > capacity)
+    struct libdeflate_decompressor *d = le32toh(text_bytes) <= capacity ? libdeflate_alloc_decompressor() : NULL;
+    if (!d)
         return 0;
-    struct inflate_state z;
-    isal_inflate_init(&z);
-    z.crc_flag = ISAL_GZIP_NO_HDR_VER;
-    z.next_in = (uint8_t *)(uintptr_t)from.p + PLAIN_HEADER_BYTES;
-    z.avail_in = (uint32_t)from.n - PLAIN_HEADER_BYTES;
-    z.next_out = (uint8_t *)to;
-    z.avail_out = (uint32_t)capacity;
-    return isal_inflate_stateless(&z) == ISAL_DECOMP_OK && z.avail_in == 0 ? capacity - z.avail_out : 0;
+    size_t consumed = 0, written = 0;
+    const enum libdeflate_result result = libdeflate_gzip_decompress_ex(d, from.p, from.n, to, capacity, &consumed,
+                                                                        &written);
+    libdeflate_free_decompressor(d);
+    return result == LIBDEFLATE_SUCCESS && consumed == from.n ? written : 0;
 }
 
 bool kap_gunzip(struct kap_str from, size_t max_bytes, struct kap_buf *to)

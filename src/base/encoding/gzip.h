@@ -36,7 +36,7 @@ void kap_gzip(struct kap_str from, struct kap_buf *to);
  * `max_bytes`. */
 bool kap_gunzip(struct kap_str from, size_t max_bytes, struct kap_buf *to);
 /* Decompresses `from` into `to` if it is exactly one valid member with a plain header, and its text fits. Returns the
- * size of the text, or 0 if the input needs an unpacker. This allocates nothing, and does not copy the text twice. */
+ * size of the text, or 0 if the input needs an unpacker. For a few kilobytes, this is much faster than that. */
 size_t kap_gunzip_member(struct kap_str from, char *to, size_t capacity);
 
 #endif
