@@ -103,8 +103,8 @@ static const struct kap_prop http_props[] = {
     KEY(INT, struct kap_config_http, max_connections, "max-connections",
         "Largest number of concurrent connections. With 0, it follows the limit of open files."),
     KEY(INT, struct kap_config_http, max_header_bytes, "max-header-size",
-        "Largest size of the URL and headers of a request: a number of bytes from 8192 to 1048576. Each connection "
-        "takes a little more memory than this. With user-header, a value below 32768 counts as 32768."),
+        "Largest size of the URL and headers of a request: a number of bytes from 8192 to 1048576. With "
+        "user-header, a value below 32768 counts as 32768."),
     END,
 };
 /* Checks one entry of allowed-origins. Valid forms are "https://host:port", "host" and "*". */

@@ -8,8 +8,7 @@
 
 #include "api/http/request.h"
 
-/* Returns the size of the library's buffer. The library touches all of it, so an idle connection takes as much memory
- * as a busy one. */
+/* Returns the size of the library's buffer. Only the pages that requests use take memory (sparse_buffers.h). */
 size_t kap_header_limit_compute_buffer(size_t max_bytes);
 /* The next two functions check the URI and the complete headers. If the request exceeds the limit, they set
  * `is_head_refused`, and close its connection. Over HTTPS they cannot send a response before that. */

@@ -12,6 +12,7 @@
 #include "api/http/header_limit.h"
 #include "api/http/origin.h"
 #include "api/http/request.h"
+#include "api/http/sparse_buffers.h"
 #include "base/threads/activity.h"
 #include "base/network/address.h"
 #include "base/time/duration.h"
@@ -888,6 +889,7 @@ enum kap_status kap_httpd_start(struct kap_httpd *h, struct kap_error *err)
 {
     struct kap_connection_limits limits = connection_limits;
     limits.count = h->options.max_connections;
+    kap_sparse_buffers_enable();
     KAP_TRY(bind_address(h, err));
     KAP_TRY(kap_connections_new(&limits, &h->connections, err));
     h->own_calls = kap_pool_new("http call", h->options.workers);

@@ -15,6 +15,7 @@ sources += files(
     'request.c',
     'request_body.c',
     'request_log.c',
+    'sparse_buffers.c',
     'stream_access.c',
     'unknown_params.c',
     'authentication/auth.c',

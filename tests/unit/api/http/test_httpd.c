@@ -2,6 +2,7 @@
 
 #include "api/http/httpd.h"
 #include "api/http/origin.h"
+#include "api/http/sparse_buffers.h"
 #include "api/v1/offline/backtest_process.h"
 #include "base/logging/log.h"
 #include "base/numbers/random.h"
@@ -9,8 +10,10 @@
 #include "lang/pipeline/descriptor.h"
 
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <semaphore.h>
+#include <sys/prctl.h>
 #include <zlib.h>
 
 static void echo(void *ctx, struct kap_request *rq)
@@ -119,6 +122,23 @@ static void stream(void *ctx, struct kap_request *rq)
     kap_reply_stream(rq, 200, &(struct kap_stream){ .size = 3, .content_type = "text/plain", .read = countdown });
 }
 
+enum { PAGE_BYTES = 4096, BUFFER_PAGES = 9 };
+
+/* Responds with the number of pages of the connection's buffer that take memory. The first header is in its first page. */
+static void count_pages(void *ctx, struct kap_request *rq)
+{
+    const uint64_t mapped_exclusively = UINT64_C(1) << 56; /* The shared page of zeros lacks this flag. */
+    const uintptr_t first_page = (uintptr_t)kap_request_header(rq, "Host") / PAGE_BYTES;
+    uint64_t flags[BUFFER_PAGES] = { 0 };
+    const int fd = open("/proc/self/pagemap", O_RDONLY | O_CLOEXEC);
+    (void)!pread(fd, flags, sizeof flags, (off_t)(first_page * sizeof *flags));
+    close(fd);
+    int pages = 0;
+    for (size_t i = 0; i < BUFFER_PAGES; i++)
+        pages += (flags[i] & mapped_exclusively) != 0;
+    kap_reply_text(rq, 200, "%d", pages);
+}
+
 static const struct kap_route routes[] = {
     { "GET", "/ping", ping, KAP_ROUTE_INLINE, 0 },
     { "HEAD", "/ping", ping, KAP_ROUTE_INLINE, 0 },
@@ -133,6 +153,7 @@ static const struct kap_route routes[] = {
     { "GET", "/hold", hold, KAP_ROUTE_INLINE, 0 },
     { "GET", "/silent", silent, 0, 0 },
     { "GET", "/stream", stream, 0, 0 },
+    { "GET", "/pages", count_pages, KAP_ROUTE_INLINE, 0 },
     { 0 },
 };
 
@@ -449,6 +470,50 @@ TEST(headers_may_be_as_large_as_those_of_single_sign_on)
     client_send(fd, kap_buf_str(&request));
     expect_status(fd, 204);
     close(fd);
+}
+
+static long ask_for_pages(int fd, int header_bytes)
+{
+    KAP_AUTO_BUF struct kap_buf request = { 0 };
+    kap_buf_addf(&request, "GET /kapacitor/v1/pages HTTP/1.1\r\nHost: x\r\nX-Token: %0*d\r\n\r\n", header_bytes, 0);
+    client_send(fd, kap_buf_str(&request));
+    struct answer a = client_read(fd, false);
+    assert_int_equal(a.status, 200);
+    const long pages = strtol(a.body, NULL, 10);
+    answer_done(&a);
+    return pages;
+}
+
+TEST(a_connection_keeps_only_the_pages_that_its_requests_use)
+{
+    if (getpagesize() != PAGE_BYTES)
+        skip();
+    /* Huge pages would make the buffer resident together with its neighbours. */
+    assert_int_equal(prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0), 0);
+    const int fd = client_connect(port);
+    for (int i = 0; i < 3; i++)
+        assert_in_range(ask_for_pages(fd, 100), 1, 2);
+    assert_in_range(ask_for_pages(fd, 32000), BUFFER_PAGES - 1, BUFFER_PAGES);
+    for (int i = 0; ask_for_pages(fd, 100) > 2; i++)
+        assert_true(i < 200);
+    close(fd);
+}
+
+TEST(sparse_clearing_has_the_result_of_memset)
+{
+    enum { BYTES = 6 * PAGE_BYTES };
+    char *got = kap_calloc(1, BYTES), *want = kap_calloc(1, BYTES);
+    for (size_t round = 1; round < 3000; round++) {
+        const size_t from = round * 7919 % BYTES, n = round * 104729 % (BYTES - from + 1);
+        const int byte = round % 5 ? 0 : (int)(round % 256);
+        for (size_t k = 1; k < 4; k++)
+            got[round * k * 6007 % BYTES] = want[round * k * 6007 % BYTES] = 'x';
+        assert_ptr_equal(kap_sparse_memset(got + from, byte, n), got + from);
+        memset(want + from, byte, n);
+        assert_int_equal(memcmp(got, want, BYTES), 0);
+    }
+    kap_free(got);
+    kap_free(want);
 }
 
 TEST(a_client_that_goes_away_harms_nothing)
