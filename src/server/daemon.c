@@ -33,6 +33,7 @@
 #include "tasks/checkpoints/checkpoint.h"
 #include "stream/engine/silent_groups.h"
 #include <malloc.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -527,11 +528,22 @@ static enum kap_status start_stats(struct kap_daemon *d, struct kap_error *err)
 }
 
 /* Sets fixed thresholds at which malloc maps memory and returns it to the system. By default malloc raises them to the
- * size of the largest batch of input so far, and the memory of a burst would then stay with the process. */
+ * size of the largest batch of input so far, and the memory of a burst would then stay with the process.
+ *
+ * It also turns off the "fast bins", in which freed chunks wait to be merged. The next large allocation, which each
+ * write has, would merge them after they have left the processor's caches. */
 static void set_malloc_thresholds(void)
 {
     mallopt(M_MMAP_THRESHOLD, 128 << 10);
     mallopt(M_TRIM_THRESHOLD, 256 << 10);
+    mallopt(M_MXFAST, 0);
+}
+
+/* Where transparent huge pages are always on, the kernel would fill the pages that the server leaves unused or has
+ * returned, such as most of each connection's buffer. */
+static void disable_huge_pages(void)
+{
+    (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
 }
 
 /* Starts the inputs other than HTTP, such as UDP, scrapers and Kafka. */
@@ -595,6 +607,7 @@ static void start_tasks(struct kap_daemon *d)
 static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
 {
     set_malloc_thresholds();
+    disable_huge_pages();
     kap_daemon_stamp_files(d);
     kap_cluster_clock_init(&d->time, &kap_clock_system);
     kap_daemon_register_part(d, KAP_PART_WATCHDOG);
