@@ -1,13 +1,16 @@
 /* Returns free heap memory to the operating system with malloc_trim(); trimmer.h says why. A timer runs a *round* twice
- * a second. Trimming a large heap takes milliseconds, so a round trims only if enough memory has become free, and trims
- * are spaced by their cost. A *calm* server, which uses little processor time, trims sooner. */
+ * a second. Trimming a large heap takes milliseconds, so trims are spaced by their cost, and further apart while they
+ * gain little. A *calm* server, which uses little processor time, trims sooner after a burst.
+ *
+ * The gain is measured afterwards. Asking mallinfo() beforehand would cost far more than the trim, as it visits every
+ * free chunk, and malloc_trim() only the large ones. */
 #include "stream/engine/trimmer.h"
 
 #include "alerts/state/events/event.h"
-#include "base/compat/libc.h"
 #include "base/daemon/problems.h"
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
+#include "base/system/memory_size.h"
 #include "base/threads/timer.h"
 #include "base/time/duration.h"
 
@@ -16,14 +19,13 @@
 #include <time.h>
 
 #define TRIM_ROUND_NS (500 * KAP_MS)
-/* The longest pause after a round that has found little. Counting the free memory of a large heap takes 25 ms or more,
- * which once a minute would be 2 % of the work for 1,000 hosts. */
+/* The longest pause after a round that has gained little. */
 #define MAX_STEADY_PAUSE_NS (10 * KAP_MINUTE)
 #define MAX_ALLOWANCE_NS (50 * KAP_MS)
 enum {
     /* The pause after a trim is this many times its processor time, but between a second and a minute. */
     PAUSE_FACTOR = 1000,
-    /* The factor after a round that has found little free memory, as in a large heap under a steady load. */
+    /* The factor after a round that has gained little, as in a large heap under a steady load. */
     STEADY_PAUSE_FACTOR = 15000,
     /* The pause is ignored in this many calm rounds after a burst, during which the burst's memory becomes free. */
     ROUNDS_AFTER_BURST = 8,
@@ -33,15 +35,13 @@ enum {
      * steady load near the limit of calm would otherwise count as one burst after another. */
     ALLOWANCE_DIVISOR = 200,
 };
-/* How much memory must have become free since the last trim for another one, on a busy and on a calm server. */
-#define BUSY_MIN_BYTES ((size_t)4 << 20)
-#define CALM_MIN_BYTES ((size_t)256 << 10)
+/* A trim has gained little if it has returned less than this, or less than this share of the resident memory. A steady
+ * load soon takes that much again. */
+#define LITTLE_BYTES ((size_t)4 << 20)
+enum { LITTLE_DIVISOR = 32 };
 
 struct kap_trimmer {
     struct kap_timer timer;
-    /* Free bytes that malloc still reported after the last trim, or the lowest number since. They do not count as newly
-     * freed. */
-    size_t baseline_bytes;
     /* Monotonic time of the last round, and the processor time of the process by then. The latter includes that round's
      * trim, so trimming does not count as load. */
     int64_t at_ns, used_ns;
@@ -71,21 +71,14 @@ static bool was_calm(struct kap_trimmer *t)
     return is_calm;
 }
 
-/* Releases the caches of events and small objects. Then trims the heap if at least `min_bytes` have become free.
- * Returns how many have. */
-static size_t trim(struct kap_trimmer *t, size_t min_bytes)
+/* Releases the caches of events and small objects, and trims the heap. Returns whether that has gained little. */
+static bool trim_memory(void)
 {
+    const size_t before_bytes = kap_read_resident_bytes();
     kap_events_trim();
     kap_small_trim();
-    const size_t free_bytes = mallinfo2().fordblks;
-    t->baseline_bytes = KAP_MIN(t->baseline_bytes, free_bytes);
-    const size_t freed_bytes = free_bytes - t->baseline_bytes;
-    if (freed_bytes >= min_bytes) {
-        malloc_trim(0);
-        /* Counting visits every free chunk, and only a large trim changes the result much. */
-        t->baseline_bytes = freed_bytes < BUSY_MIN_BYTES ? free_bytes : mallinfo2().fordblks;
-    }
-    return freed_bytes;
+    malloc_trim(0);
+    return kap_read_resident_bytes() + KAP_MAX(LITTLE_BYTES, before_bytes / LITTLE_DIVISOR) > before_bytes;
 }
 
 /* The timer's callback. Returns the time until the next round. */
@@ -100,12 +93,12 @@ static int64_t run_round(void *ctx)
     if (is_paused && (t->calm_rounds == 0 || t->calm_rounds > ROUNDS_AFTER_BURST || t->allowance_ns <= 0))
         return TRIM_ROUND_NS;
     const int64_t began_ns = read_clock(CLOCK_THREAD_CPUTIME_ID);
-    const size_t freed_bytes = trim(t, t->calm_rounds ? CALM_MIN_BYTES : BUSY_MIN_BYTES);
+    const bool has_gained_little = trim_memory();
     const int64_t took_ns = read_clock(CLOCK_THREAD_CPUTIME_ID) - began_ns;
     t->used_ns += took_ns;
     t->allowance_ns -= is_paused ? took_ns : 0;
-    const int64_t pause_ns = freed_bytes < BUSY_MIN_BYTES ? KAP_MIN(STEADY_PAUSE_FACTOR * took_ns, MAX_STEADY_PAUSE_NS)
-                                                          : KAP_MIN(PAUSE_FACTOR * took_ns, KAP_MINUTE);
+    const int64_t pause_ns = has_gained_little ? KAP_MIN(STEADY_PAUSE_FACTOR * took_ns, MAX_STEADY_PAUSE_NS)
+                                               : KAP_MIN(PAUSE_FACTOR * took_ns, KAP_MINUTE);
     t->next_ns = t->at_ns + KAP_MAX(KAP_S, pause_ns);
     return TRIM_ROUND_NS;
 }
