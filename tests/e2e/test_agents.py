@@ -149,8 +149,8 @@ class HeaderSize(WithAgents):
         self.assertEqual(server.stats('httpd')['points_written_ok'], statuses.count(204))
         wait_for('the log names the key', lambda: 'max-header-size' in server.log.read_text())
 
-    def test_an_idle_connection_takes_at_most_20_kib_with_a_low_limit(self):
-        server = self.start_server(LOW_LIMIT, RELEASE)
+    def test_an_idle_connection_takes_at_most_20_kib(self):
+        server = self.start_server('', RELEASE)
 
         def add_agents(count):
             """Returns the resident bytes afterwards, without those of mapped files."""
