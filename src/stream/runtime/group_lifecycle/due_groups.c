@@ -48,7 +48,8 @@ void kap_due_groups_add(struct due_groups *due, const struct kap_group *g, int64
 {
     const uint32_t minute = (uint32_t)(at_ns / KAP_MINUTE), known = due->nminutes;
     if (g->index >= known) {
-        KAP_GROW(due->minutes, due->nminutes, g->index + 1);
+        due->nminutes = g->index + g->index / 4 + 8; /* Zeroing makes the spare elements resident too. */
+        due->minutes = kap_realloc(due->minutes, due->nminutes * sizeof *due->minutes);
         memset(due->minutes + known, 0, (due->nminutes - known) * sizeof *due->minutes);
     }
     if (due->minutes[g->index] && due->minutes[g->index] <= minute)
