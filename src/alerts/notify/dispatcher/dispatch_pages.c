@@ -101,9 +101,10 @@ int64_t dispatch_plan_call(const struct id_queue *q)
 
 int64_t dispatch_get_page_deadline(const struct id_queue *q)
 {
+    /* An alert that has missed the latest message, as it waited behind its own recovery, waits for no second pause. */
+    const int64_t since_ns = KAP_MIN(q->handler_queue->send_queue->last_critical_ns, q->first->arrived_ns);
     if (q->urgency == KAP_LEVEL_CRITICAL)
-        return KAP_MAX(q->first->arrived_ns + KAP_BURST_GATHER_NS,
-                       q->handler_queue->send_queue->last_critical_ns + CRITICAL_PAUSE_NS);
+        return KAP_MAX(q->first->arrived_ns + KAP_BURST_GATHER_NS, since_ns + CRITICAL_PAUSE_NS);
     return q->urgency == KAP_LEVEL_OK ? INT64_MAX : q->first->arrived_ns + WARNING_WAIT_NS;
 }
 
