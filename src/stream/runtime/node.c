@@ -228,8 +228,8 @@ void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
     if (!n->has_group_states)
         return NULL;
     if (g->index >= n->nby_index) {
-        uint32_t cap = n->nby_index;
-        KAP_GROW(n->by_index, cap, g->index + 1);
+        const uint32_t cap = g->index + g->index / 4 + 8; /* Zeroing makes the spare slots resident too. */
+        n->by_index = kap_realloc((void *)n->by_index, cap * sizeof *n->by_index);
         memset((void *)(n->by_index + n->nby_index), 0, (cap - n->nby_index) * sizeof *n->by_index);
         n->arrivals_s = kap_realloc(n->arrivals_s, cap * sizeof *n->arrivals_s);
         n->nby_index = cap;
