@@ -8,7 +8,7 @@
 
 #include "oncall/directory.h"
 
-/* What a problem is about, with the most important kind first. */
+/* The subjects of problems, with the most important kind first. */
 enum kap_roster_problem_kind {
     /* Somebody who should be on call is probably left out. */
     KAP_ROSTER_MISTAKE,

@@ -27,7 +27,7 @@
 /* The subject of the problem LoadFails while files of the load directory are missing. */
 #define LIST_OF_FILES "list of loaded files"
 
-/* These two announce a change of `served_requests`. */
+/* The next two fields announce a change of `served_requests`. */
 static kap_mutex served_lock = KAP_MUTEX("server/setup");
 KAP_STATIC_COND(served_changed);
 

@@ -11,7 +11,7 @@
 
 #define MARK "origin-known"
 
-/* What the rows of the catalog show. */
+/* The facts that the rows of the catalog show. */
 struct catalog_scan {
     bool has_definitions;
     uint64_t latest_stamp;

@@ -11,7 +11,7 @@
 
 #define MARK "access-known"
 
-/* What the rows of the catalog show. */
+/* The facts that the rows of the catalog show. */
 struct catalog_scan {
     bool has_definitions;
     /* A member that was upgraded earlier has created `anonymous`, which an admin may have deleted since. */

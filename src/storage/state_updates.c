@@ -22,7 +22,7 @@ struct batch {
     struct batch *next;
 };
 
-/* What is known about the base of a state. All numbers are hashes. */
+/* The facts about the base of a state. All numbers are hashes. */
 struct base {
     uint64_t topic, name, version;
     /* The shape is 0 for a base that was loaded, whose next version is therefore stored whole. */

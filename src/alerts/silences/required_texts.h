@@ -13,7 +13,7 @@ enum kap_text_place { KAP_TEXT_WHOLE, KAP_TEXT_AT_START, KAP_TEXT_ANYWHERE };
 enum { KAP_TEXT_PLACES = KAP_TEXT_ANYWHERE + 1 };
 
 struct kap_required_text {
-    struct kap_str text; /* It is never empty. */
+    struct kap_str text; /* The text is never empty. */
     enum kap_text_place place;
 };
 

@@ -20,7 +20,7 @@
 enum { KAP_ACCEPTS_PER_PASS = 10 };
 
 struct kap_acceptor_options {
-    struct MHD_Daemon *daemon; /* It has no listening socket of its own. */
+    struct MHD_Daemon *daemon; /* The daemon has no listening socket of its own. */
     int listener;              /* The listening socket, which all threads share. It must outlive the acceptor. */
     unsigned max_connections;  /* The limit of this thread, which includes deferred connections. */
     bool uses_tls;

@@ -58,7 +58,7 @@ struct kap_line_failures {
     enum kap_status st;
     /* Number of bad lines, and how many of them the message quotes. */
     size_t n, nquoted;
-    /* What the limit of names has cost. */
+    /* The losses that the limit of names has caused. */
     enum kap_name_loss name_loss;
     /* Receives the message. May be NULL. */
     struct kap_error *err;

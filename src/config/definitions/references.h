@@ -42,8 +42,8 @@ void kap_references_record_files(json_t *stamps);
 json_t *kap_references_list_in_script(struct kap_str script);
 /* Appends a reference as a script has it. The secret will get the same kind of quotes as the reference. */
 void kap_reference_write_in_script(const json_t *reference, bool has_triple_quotes, struct kap_buf *out);
-/* These two are like kap_references_resolve(), for the text of a script, and for the "script" and the "vars" of a task
- * or template. */
+/* The next two functions are like kap_references_resolve(), for the text of a script, and for the "script" and the
+ * "vars" of a task or template. */
 enum kap_status kap_references_resolve_script(struct kap_buf *script, const char *path, struct kap_error *err);
 enum kap_status kap_references_resolve_rule(json_t *rule, const char *path, struct kap_error *err);
 

@@ -16,7 +16,7 @@
 #include <stdlib.h>
 
 #define SUBSCRIPTION_PREFIX "_sub:" /* Prefix of the IDs of subscription tokens. No valid user name begins with it. */
-#define MIN_PASSWORD_CHARACTERS 8   /* It applies only to new passwords. */
+#define MIN_PASSWORD_CHARACTERS 8   /* The limit applies only to new passwords. */
 #define MAX_PASSWORD_BYTES 512      /* The limit of crypt(3). */
 
 static const struct {

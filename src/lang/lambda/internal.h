@@ -178,7 +178,7 @@ struct kap_lambda {
     struct kap_spec *spec;
     /* Index of the entry of `specs` that is replaced next. */
     unsigned next_spec;
-    /* What kap_lambda_has_failed_by_types() returns. */
+    /* The result of kap_lambda_has_failed_by_types(). */
     bool has_failed_by_types;
 };
 

@@ -16,8 +16,9 @@ enum kap_supplement_kind { KAP_SUPPLEMENT_FIRST, KAP_SUPPLEMENT_SECOND, KAP_SUPP
  * these data in a further call for that group, and also has to accept a group whose usual data are empty. */
 struct kap_buf *kap_saving_get_supplement(struct kap_node *n, enum kap_supplement_kind kind);
 
-/* These two set and return whether a member of the cluster runs the previous release. That member may get any snapshot
- * of this process, so nodes then write the former formats, with the rest in supplements. Any thread may call them. */
+/* The next two functions set and return whether a member of the cluster runs the previous release. That member may get
+ * any snapshot of this process, so nodes then write the former formats, with the rest in supplements. Any thread may
+ * call them. */
 void kap_saving_set_has_older_reader(bool has_older_reader);
 bool kap_saving_has_older_reader(void);
 

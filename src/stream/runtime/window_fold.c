@@ -9,7 +9,7 @@
 
 /* --- Folding --- */
 
-/* What becomes of a point that continues the run of the last entry. */
+/* The ways to handle a point that continues the run of the last entry. */
 enum outcome { BEGINS_ENTRY, IS_ABSORBED, REPLACES_ENTRY };
 
 /* Adds `v` to the sum, unless that would overflow or is no finite number. */

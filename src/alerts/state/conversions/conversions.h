@@ -13,8 +13,8 @@
 
 struct kap_reconcile;
 
-/* These two import the level that a contact was sent, and the expiry of a posted alert. They return false if there is
- * no row that the data applies to. Call them without the lock of the topics. */
+/* The next two functions import the level that a contact was sent, and the expiry of a posted alert. They return false
+ * if there is no row that the data applies to. Call them without the lock of the topics. */
 bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, struct kap_str contact,
                                 enum kap_level level, int64_t wall_ns);
 bool kap_topics_convert_expiry(struct kap_topics *ts, struct kap_row_name row, int64_t ends_ns);

@@ -146,7 +146,7 @@ static bool is_in_doubt(const struct kap_nflog_entry *r)
     return r->incident == KAP_INCIDENT_STALE && r->is_due_again;
 }
 
-/* What one alert doubts about the incident holds for all. That alert may be muted, so another one has to page. */
+/* A doubt of one alert about the incident holds for all. That alert may be muted, so another one has to page. */
 static void spread_doubt(struct kap_topics *ts, const struct incident *in, struct kap_effects *effects)
 {
     bool has_doubt = false;
@@ -360,7 +360,7 @@ void kap_incident_prepare_page(struct kap_reconcile *v, const struct kap_nflog_e
 {
     const struct incident in = find_incident(v->ts, v->alert, r);
     bool has_paged = false;
-    assert(in.n > 0); /* It includes `r`. */
+    assert(in.n > 0); /* The incident includes `r`. */
     for (const struct kap_group_member *m = in.v; m < in.v + in.n; m++)
         has_paged |= kap_nflog_is_open(m->entry) && kap_nflog_get_open_levels(m->entry) &&
                      (kap_is_contact(kap_sym_str(m->entry->handler)) ||

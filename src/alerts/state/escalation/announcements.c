@@ -89,7 +89,7 @@ static void reconcile_entry(struct kap_reconcile *v, struct kap_nflog_entry *r, 
                                        : kap_topic_find_handler(v->alert->topic, r->handler);
     const bool is_wanted = h && h->rules.announces_acknowledgements && !h->disabled &&
                            (kap_handler_has_groups(h) || kap_due_has_destination(v, h, r)) && kap_due_check_hours(v, h);
-    if (is_wanted && !kap_nflog_is_pending(r) && r->confirmed_level != KAP_LEVEL_OK) /* It would replace the alert. */
+    if (is_wanted && !kap_nflog_is_pending(r) && r->confirmed_level != KAP_LEVEL_OK) /* The notice would replace it. */
         send_announcement(v, h, r, author);
     if (is_contact)
         kap_handler_unref(h);

@@ -84,16 +84,16 @@ const struct kap_sym *kap_stand_in_get_present_options(struct kap_topics *ts, st
 
 /* --- Choosing a stand-in --- */
 
-/* What speaks against a candidate. The one with the smallest sum wins, so each reason outweighs all that precede it.
+/* The drawbacks of a candidate. The one with the smallest sum wins, so each reason outweighs all that precede it.
  * Equal candidates are ordered by their topics and IDs. */
 enum drawback {
-    /* It has a `match`, so it is not the general channel of its topic. */
+    /* The handler has a `match`, so it is not the general channel of its topic. */
     IS_SELECTIVE = 1 << 0,
-    /* It is in a script, or is a schedule that no handler names. */
+    /* The handler is in a script, or is a schedule that no handler names. */
     IS_UNDEFINED = 1 << 1,
-    /* Its options are templates, which may need tags that a problem lacks. */
+    /* The handler's options are templates, which may need tags that a problem lacks. */
     HAS_TEMPLATES = 1 << 2,
-    /* It calls or pages, instead of sending a message. */
+    /* The handler calls or pages, instead of sending a message. */
     PAGES = 1 << 3,
     /* The problem is about a handler of its kind. */
     HAS_FAULTY_KIND = 1 << 4,
@@ -101,7 +101,7 @@ enum drawback {
     IS_UNCONCERNED = 1 << 5,
     /* A stand-in of its kind has refused the problem. */
     HAS_REFUSING_KIND = 1 << 6,
-    /* It is outside its hours, so the problem has to wait. */
+    /* The handler is outside its hours, so the problem has to wait. */
     IS_OFF = 1 << 7,
 };
 

@@ -249,13 +249,13 @@ void kap_active_alert_encode(const struct kap_active_alert *alert, struct kap_bu
 /* Returns the decoded active alert, which the caller owns, or NULL if the data is damaged. */
 struct kap_active_alert *kap_active_alert_decode(struct kap_str encoded);
 
-/* What is known about one side of a partition, for a merge. */
+/* The facts about one side of a partition that a merge needs. */
 struct kap_merged_side {
-    /* Its version of the row, or NULL if that has no active alert. */
+    /* The side's version of the row, or NULL if that has no active alert. */
     const struct kap_active_alert *alert;
-    /* It has sent a notification for the row since both versions were equal. */
+    /* The side has sent a notification for the row since both versions were equal. */
     bool has_sent;
-    /* It has the leader, and so still sends what it has queued. */
+    /* The side has the leader, and so still sends what it has queued. */
     bool leads;
 };
 

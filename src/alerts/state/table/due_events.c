@@ -83,7 +83,7 @@ static enum kap_request decide_recorded_event(struct kap_new_event *e, struct ka
     if (request == KAP_REQUEST_SEND)
         kap_due_record_request(v, r, h, ev->level, kap_notification_tag(v->alert->state->time_ns, ev->level, ev->nth));
     if (request == KAP_REQUEST_WAIT && ev->level != KAP_LEVEL_OK && v->alert->nsources > 1)
-        kap_nflog_forget_skipped(r); /* It was another source that the handler did not match. */
+        kap_nflog_forget_skipped(r); /* The handler has skipped the event of another source. */
     /* If the destination is behind, the level may be new to it, which changed() does not see in this event. */
     if (request == KAP_REQUEST_SKIP && !was_up_to_date && level != KAP_LEVEL_OK)
         return KAP_REQUEST_WAIT;

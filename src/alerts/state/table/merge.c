@@ -20,7 +20,7 @@ static void unite_keys(struct kap_nflog_entry *entry, const struct kap_nflog_ent
         kap_nflog_set_key(entry, key);
 }
 
-/* One side's entry for a destination. It is empty if that side has none. */
+/* A side's entry for a destination, which is empty if that side has none. */
 struct side {
     struct kap_nflog_entry entry;
     bool has_sent, leads;

@@ -21,11 +21,11 @@ struct kap_notification_result;
 /* Why a request was made. One for a destination that its handler no longer has always comes from reconciling. */
 enum kap_request_cause { KAP_CAUSE_NEW_EVENT, KAP_CAUSE_RECONCILE, KAP_CAUSE_FORMER_DESTINATION };
 
-/* What a service such as PagerDuty does about its open incident. */
+/* The state of an open incident at a service such as PagerDuty. */
 enum kap_incident_state {
-    KAP_INCIDENT_PAGING,       /* It pages people. */
-    KAP_INCIDENT_ACKNOWLEDGED, /* It was asked to stop, and that acknowledgement still applies. */
-    KAP_INCIDENT_STALE,        /* It may page nobody any more, so the next page has to replace the incident. */
+    KAP_INCIDENT_PAGING,       /* The incident pages people. */
+    KAP_INCIDENT_ACKNOWLEDGED, /* The service was asked to stop, and that acknowledgement still applies. */
+    KAP_INCIDENT_STALE,        /* The incident may page nobody any more, so the next page has to replace it. */
 };
 
 struct kap_nflog_entry {
@@ -46,7 +46,7 @@ struct kap_nflog_entry {
     uint32_t tag, handler_version;
     enum kap_level requested_level : 2;
     enum kap_request_cause cause : 2;
-    /* It goes from QUEUED, perhaps through RETRYING, to SENT or REFUSED. It is NONE if the request was dropped. */
+    /* A request goes from QUEUED, perhaps through RETRYING, to SENT or REFUSED. A dropped one has NONE. */
     enum kap_send_result result : 3;
     /* The row has reached `skipped_level` since, and the handler's settings keep that from the destination. */
     bool is_skipped : 1;
@@ -62,7 +62,7 @@ struct kap_nflog_entry {
     enum kap_incident_state incident : 2;
     /* Result that the list of alerts shows: that of the first attempts since the row's level changed. */
     enum kap_send_result listed_result : 3;
-    /* That result is a refusal because a call or SMS has not reached its person, although the service accepted it. */
+    /* The listed result is a refusal because the service accepted a call or SMS that did not reach its person. */
     bool is_unanswered : 1;
     /* Number of such misses since the contact's turn came, up to 7, and the reason of the latest one. */
     unsigned nunanswered : 3;
@@ -75,7 +75,7 @@ struct kap_nflog_entry {
 
 /* The key under which a destination's incident is open (incident_keys.h). */
 struct kap_incident_key {
-    /* What follows the event ID in the key, or 0 for the plain key. */
+    /* The number that follows the event ID in the key, or 0 for the plain key. */
     uint32_t suffix;
     /* The plain key may have been used instead, as on the other side of a partition, so the recovery closes both. */
     bool has_plain_too;

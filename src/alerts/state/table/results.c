@@ -108,7 +108,7 @@ bool kap_topics_may_be_open_at_handler(struct kap_topics *ts, struct kap_row_nam
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
     const struct kap_nflog_entry *latest = o ? kap_nflog_find_latest(o, handler) : NULL;
-    /* What became of the earlier attempts is unknown if the row was rebuilt from its event, or if another leader has
+    /* The outcome of the earlier attempts is unknown if the row was rebuilt from its event, or if another leader has
      * made them. */
     bool may_be_open = handler.n && (!latest || o->is_nflog_assumed || !kap_nflog_is_pending(latest) ||
                                      !ts->table.is_leader || latest->queued_ns < ts->table.inherited_until_ns);

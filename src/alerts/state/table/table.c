@@ -378,7 +378,7 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
 
 void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_decision *ret)
 {
-    struct internals in = { 0 }; /* It stays empty, because internal handlers get no repetitions. */
+    struct internals in = { 0 }; /* The list stays empty, because internal handlers get no repetitions. */
     struct kap_new_event e = begin_decision(ts, ev, ret);
     struct kap_state *st = kap_state_find(e.topic, ev->id);
     struct kap_active_alert *o = e.row.alert = st ? st->active_alert : NULL;

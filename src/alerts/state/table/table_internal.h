@@ -191,11 +191,11 @@ bool kap_due_find_acknowledgement(struct kap_topics *ts, const struct kap_active
 bool kap_due_check_hours(struct kap_reconcile *v, const struct kap_handler *h);
 
 /* --- What is due to a destination (due_notifications.h has the steps, and names their files) --- */
-/* What a destination should have. */
+/* The state that a destination should have. */
 struct kap_wanted {
     /* Bits (1 << level) of the levels of which any will do. */
     unsigned levels;
-    /* It has to be notified even if it has such a level, as for a reminder or its turn in an escalation. */
+    /* The destination is notified even if it has such a level, as for a reminder or its turn in an escalation. */
     bool sends_anyway;
 };
 
@@ -223,8 +223,8 @@ struct kap_new_event {
     struct kap_nflog_pass pass;
 };
 
-/* These two decide whether the handler gets a new event, or one that kap_topics_repeat() repeats, and record the
- * request. The caller sends the event, and has the row reconciled if a handler waits. */
+/* The next two functions decide whether the handler gets a new event, or one that kap_topics_repeat() repeats, and
+ * record the request. The caller sends the event, and has the row reconciled if a handler waits. */
 enum kap_request kap_due_decide_event(struct kap_new_event *e, struct kap_handler *h);
 enum kap_request kap_due_decide_repetition(struct kap_new_event *e, struct kap_handler *h);
 /* Ends the pending requests that the driver no longer has. */

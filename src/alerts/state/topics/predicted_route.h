@@ -17,7 +17,7 @@ struct kap_predicted_receiver {
     struct kap_str detail;
     /* The handler's conditions select the alert, whatever else keeps it from being notified. */
     bool is_matching;
-    /* It matches, but its kind is disabled, or its service or its schedule cannot notify anybody. */
+    /* The handler matches, but its kind is disabled, or its service or its schedule cannot notify anybody. */
     bool is_broken;
 };
 

@@ -30,7 +30,7 @@ struct row {
     /* For a rule, the task whose backtest shows it. Otherwise it is empty. */
     struct kap_str task;
     uint64_t alerts, pages, pages_at_night, escalations;
-    /* It is in seconds, as the nanoseconds of a few hundred people would overflow. */
+    /* The time is in seconds, as the nanoseconds of a few hundred people would overflow. */
     int64_t on_call_s;
     struct durations to_acknowledge, to_resolve;
 };

@@ -34,13 +34,13 @@ void kap_guests_record_stranger(struct kap_guests *g, const struct kap_request *
 void kap_guests_watch_response(struct kap_guests *g, struct kap_request *rq);
 
 enum kap_guest_kind {
-    /* It has been accepted within a day. */
+    /* The sender has been accepted within a day. */
     KAP_GUEST_ACCEPTED,
-    /* It has sent data from this machine within a day. */
+    /* The sender has sent data from this machine within a day. */
     KAP_GUEST_LOCAL_SENDER,
-    /* Its data are refused, although they used to be accepted or come from this machine. */
+    /* The sender's data are refused, although they used to be accepted or come from this machine. */
     KAP_GUEST_LOCKED_OUT,
-    /* Its data keep being refused, and it has never been accepted. */
+    /* The sender's data keep being refused, and it has never been accepted. */
     KAP_GUEST_STRANGER,
 };
 
