@@ -398,7 +398,7 @@ TEST(a_shared_incident_pages_for_its_next_alert)
 /* A member has sent a false alert and was restarted since, or its message still awaits a response at the merge. */
 TEST(what_one_side_has_sent_gets_its_recovery)
 {
-    static const uint64_t seeds[] = { 5002561, 5025481, 5031701, 5033372, 5035471 };
+    static const uint64_t seeds[] = { 5002561, 5025481, 5031701, 5033372, 5035471, 9070528 };
     for (size_t i = 0; i < KAP_COUNT(seeds); i++)
         play_seed(seeds[i], (struct site_options){ 0 });
     play_seed(6000437, (struct site_options){ .is_harsh = true });

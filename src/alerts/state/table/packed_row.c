@@ -12,6 +12,7 @@
 
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/groups.h"
+#include "alerts/state/lifecycle/statements.h"
 #include "alerts/state/table/clock_steps.h"
 #include "alerts/state/table/encoding.h"
 #include "alerts/state/table/table_internal.h"
@@ -323,6 +324,23 @@ static void merge_with_state(struct loading *l, struct kap_state *st, struct kap
     kap_row_note_change(ts, o);
 }
 
+/* Returns whether the packed row is an alert about silence that a destination may have. This side deletes such a row
+ * when it is refuted. A member whose join to a third side was interrupted no longer knows that it has sent it. */
+static bool is_sent_conclusion(struct kap_str packed)
+{
+    struct kap_row_parts parts;
+    struct kap_event *ev;
+    if (!kap_packed_row_split(packed, &parts) || kap_event_decode(parts.event, &ev, NULL) != KAP_OK)
+        return false;
+    struct kap_active_alert *o = kap_event_is_conclusion(ev) ? kap_active_alert_decode(parts.active_alert) : NULL;
+    bool is_sent = false;
+    for (size_t i = 0; o && i < o->nflog_count; i++)
+        is_sent |= kap_nflog_get_open_levels(&o->nflog[i]) && o->level != KAP_LEVEL_OK;
+    kap_active_alert_free(o);
+    kap_event_unref(ev);
+    return is_sent;
+}
+
 bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed,
                           struct kap_row_merge how)
 {
@@ -331,7 +349,7 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
     struct loading l = { .ts = ts };
     const bool is_known = kap_topics_pack_row(ts, row, &ours);
     /* A row that this side has deleted stays deleted, unless its receivers still need its recovery. */
-    if (!is_known && !how.is_newer && !how.have_they_sent)
+    if (!is_known && !how.is_newer && !how.have_they_sent && !is_sent_conclusion(packed))
         return packed.n > 0;
     if (kap_str_eq(kap_buf_str(&ours), packed) || !begin_loading(&l, row, packed))
         return false;
