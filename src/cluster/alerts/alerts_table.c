@@ -114,10 +114,12 @@ static void note_late_attempt(void *alerts, const struct kap_notification_result
 void alerts_note_running_attempt(void *alerts, const struct kap_replog_event *e, struct kap_str handler)
 {
     const struct kap_event *ev = e->decoded;
-    if (!ev || ev->nth == KAP_NTH_ACKNOWLEDGEMENT || ((struct kap_alerts *)alerts)->is_closed)
+    if (!ev || ((struct kap_alerts *)alerts)->is_closed)
         return;
     if (kap_event_is_group(ev))
         kap_event_spread_result(ev, handler, KAP_RESULT_RETRYING, 0, note_late_attempt, alerts);
+    if (ev->nth == KAP_NTH_ACKNOWLEDGEMENT)
+        return;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_may_have_arrived(ev, handler, 1U << ev->level, &command);
     kap_alerts_send_command(alerts, kap_buf_str(&command));
@@ -125,9 +127,11 @@ void alerts_note_running_attempt(void *alerts, const struct kap_replog_event *e,
 
 void alerts_note_possible_arrival(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
-    if (!o->possible_levels || o->ev->nth == KAP_NTH_ACKNOWLEDGEMENT || a->is_closed)
+    if (!o->possible_levels || a->is_closed)
         return;
     kap_event_spread_result(o->ev, o->handler, KAP_RESULT_RETRYING, 0, note_late_attempt, a);
+    if (o->ev->nth == KAP_NTH_ACKNOWLEDGEMENT) /* The row has recorded the acknowledgement since it was queued. */
+        return;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_may_have_arrived(o->ev, o->handler, o->possible_levels, &command);
     pass_command(a, kap_buf_str(&command));

@@ -388,7 +388,7 @@ TEST(people_and_sources_are_right_after_overlapping_faults)
  * closed the incident. */
 TEST(a_shared_incident_pages_for_its_next_alert)
 {
-    static const uint64_t seeds[] = { 5007311, 5009591, 5019149, 5020034, 5024190, 5026114, 5032113 };
+    static const uint64_t seeds[] = { 5007311, 5009591, 5019149, 5020034, 5024190, 5026114, 5032113, 9078877 };
     for (size_t i = 0; i < KAP_COUNT(seeds); i++)
         play_seed(seeds[i], (struct site_options){ 0 });
     play_seed(6002812, (struct site_options){ .is_harsh = true });
