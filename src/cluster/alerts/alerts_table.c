@@ -110,14 +110,13 @@ static void note_late_attempt(void *alerts, const struct kap_notification_result
     kap_replog_note_late(((struct kap_alerts *)alerts)->replog, r->row.topic, r->row.id);
 }
 
-/* The log keeps only the event's own ID from being retracted. The command is queued, as the log is in a callback. */
+/* The command is queued, as the log is in a callback. */
 void alerts_note_running_attempt(void *alerts, const struct kap_replog_event *e, struct kap_str handler)
 {
     const struct kap_event *ev = e->decoded;
     if (!ev || ((struct kap_alerts *)alerts)->is_closed)
         return;
-    if (kap_event_is_group(ev))
-        kap_event_spread_result(ev, handler, KAP_RESULT_RETRYING, 0, note_late_attempt, alerts);
+    kap_event_spread_result(ev, handler, KAP_RESULT_RETRYING, 0, note_late_attempt, alerts);
     if (ev->nth == KAP_NTH_ACKNOWLEDGEMENT)
         return;
     KAP_AUTO_BUF struct kap_buf command = { 0 };

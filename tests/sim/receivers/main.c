@@ -379,7 +379,7 @@ TEST(what_may_have_arrived_is_corrected)
  * follower sends what it was delegated, and a posted alert is merged without its row. */
 TEST(people_and_sources_are_right_after_overlapping_faults)
 {
-    static const uint64_t seeds[] = { 1007998, 1012061, 3003731, 5006679, 5021992 };
+    static const uint64_t seeds[] = { 1007998, 1012061, 3003731, 5006679, 5021992, 10032289 };
     for (size_t i = 0; i < KAP_COUNT(seeds); i++)
         play_seed(seeds[i], (struct site_options){ 0 });
 }
@@ -398,7 +398,7 @@ TEST(a_shared_incident_pages_for_its_next_alert)
 /* A member has sent a false alert and was restarted since, or its message still awaits a response at the merge. */
 TEST(what_one_side_has_sent_gets_its_recovery)
 {
-    static const uint64_t seeds[] = { 5002561, 5025481, 5031701, 5033372, 5035471, 9070528 };
+    static const uint64_t seeds[] = { 5002561, 5025481, 5031701, 5033372, 5035471, 9070528, 10000012 };
     for (size_t i = 0; i < KAP_COUNT(seeds); i++)
         play_seed(seeds[i], (struct site_options){ 0 });
     play_seed(6000437, (struct site_options){ .is_harsh = true });

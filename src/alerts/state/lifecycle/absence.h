@@ -71,5 +71,8 @@ int64_t kap_absence_get_expiry(const struct kap_topics *ts, const struct kap_act
 /* Returns true if the row must not be reconciled yet. This applies for some seconds after a start without the other
  * members, because the alert may have ended or been acknowledged long ago. */
 bool kap_absence_defers_row(const struct kap_reconcile *v);
+/* Returns true if a request from before the start may be in the outbox of a member that has yet to start, as when all
+ * members restart. That wait is as long as the one above, and the function sets the row's timer for its end. */
+bool kap_absence_awaits_outbox(struct kap_reconcile *v, int64_t queued_ns);
 
 #endif

@@ -57,7 +57,7 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
 }
 
 /* A request is missing in the next leader's outbox if its log entry was lost, or was made on the other side of a
- * partition. While the row is deferred, a member that has yet to start may have the request. */
+ * partition. */
 void kap_due_detect_lost_requests(struct kap_reconcile *v)
 {
     const struct kap_alert_table_driver *driver = &v->ts->opts.driver;
@@ -71,7 +71,7 @@ void kap_due_detect_lost_requests(struct kap_reconcile *v)
             sent_as.id = kap_group_write_id(r->destination.address, group);
         if (r->queued_ns < v->ts->table.inherited_until_ns) /* Another leader may have been sending the request. */
             kap_nflog_note_possible_levels(r, kap_nflog_get_pending_levels(r, v->alert->previous));
-        if (!driver->has_pending(driver->ctx, sent_as) && !kap_absence_defers_row(v))
+        if (!driver->has_pending(driver->ctx, sent_as) && !kap_absence_awaits_outbox(v, r->queued_ns))
             kap_nflog_note_lost_request(r);
     }
 }

@@ -364,6 +364,9 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
         kap_groups_note_merge(ts, o, how.have_we_sent);
     if (o && (how.have_they_sent || how.have_we_sent))
         kap_due_doubt_sharers(ts, o);
+    struct kap_active_alert *part; /* Another part of the alert may rely on this row's page. */
+    for (size_t at = 0; o && (part = kap_row_next_of_alert(ts, o, &at));)
+        kap_row_set_timer(ts, part, 0);
     /* The merge may drop the requests of a former leader before the new one has reconciled the row. */
     for (size_t i = 0; o && !ts->table.is_leader && i < o->nflog_count; i++)
         if (kap_nflog_is_pending(&o->nflog[i]))
