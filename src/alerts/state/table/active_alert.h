@@ -199,9 +199,9 @@ struct kap_active_alert {
     /* The incident of the storm `indexed_storm_key` is acknowledged. */
     bool is_storm_acknowledged;
     /* Only the sweep has set the row's timer (reconcile.c). */
-    bool is_swept;
+    bool is_swept : 1;
     /* The result of another row has changed an entry, which has to be logged and stored when the row is reconciled. */
-    bool has_unlogged_change;
+    bool has_unlogged_change : 1;
 };
 
 /* Returns an empty active alert with the level OK. The caller owns it. */
