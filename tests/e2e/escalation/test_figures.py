@@ -46,8 +46,9 @@ class Figures(test_review.History):
         self.write('cpu,host=web-1,team=web v=95')
 
         pages = collections.Counter(d.event['data']['series'][0]['tags']['team'] for d in self.sink.all() if d.event['level'] != 'OK')
+        wait_equal('the teams', lambda: select(get_figures(self.server, 'last=399d')['teams'], 'alerts', 'pages'),
+                   {'db': (3, pages['db']), 'web': (2, pages['web'])})
         figures = get_figures(self.server, 'last=399d')
-        self.assertEqual(select(figures['teams'], 'alerts', 'pages'), {'db': (3, pages['db']), 'web': (2, pages['web'])})
         self.assertEqual(select(figures['teams'], 'at-night')['db'], (pages['db'],))
         self.assertEqual(select(get_figures(self.server, 'last=399d&zone=Asia/Tokyo')['teams'], 'at-night')['db'], (0,))
         self.assertEqual(select(figures['rules'], 'alerts', 'pages', 'task'), {'disk': (3, pages['db'], 'disk'), 'cpu': (2, pages['web'], 'cpu')})
