@@ -65,10 +65,10 @@ enum { POINTS_AHEAD = 24 };
 #define STEADY_NS (250 * KAP_MS)
 enum { GATHER_TASKS = 8, GATHER_WRITES = 40, GATHER_BYTES = 512 << 10 };
 
-/* A slowed worker pauses after each message for as long as it has taken, once for each LAG_PER_PAUSE_NS by which the
- * other thread is behind, but at most for that lag. With a fixed ratio, the work that tasks do once a minute would make
- * that thread miss its clients' timeouts. A lower priority would not do, as an unprivileged process cannot raise it
- * again. */
+/* A slowed worker pauses after each message or timer for as long as it has taken, once for each LAG_PER_PAUSE_NS by
+ * which the other thread is behind, but at most for that lag. With a fixed ratio, the work that tasks do once a minute
+ * would make that thread miss its clients' timeouts. A lower priority would not do, as an unprivileged process cannot
+ * raise it again. */
 #define LAG_PER_PAUSE_NS (25 * KAP_MS)
 
 /* --- The message queue --- */
@@ -292,8 +292,25 @@ static int64_t request_tick_once(struct kap_worker *w, int64_t now_ns)
     return now_ns + TICK_AGAIN_NS;
 }
 
-/* Fires all timers that are due by the clock, or in a cluster requests a tick for them. Returns the time at which to
- * call it again, or 0 if there is no timer. */
+/* Returns the time for pause_if_slowed(). The clock is not read unless the workers have ever been slowed. */
+static int64_t begin_work(const struct kap_engine *e)
+{
+    return e->slowed_until_ns ? kap_clock_mono(e->clock) : 0;
+}
+
+/* Pauses after a piece of work if the workers are slowed, and returns whether it has. */
+static bool pause_if_slowed(const struct kap_engine *e, int64_t began_ns)
+{
+    const int64_t lag_ns = e->slowed_until_ns - began_ns;
+    if (!began_ns || lag_ns <= 0)
+        return false;
+    const int64_t took_ns = kap_clock_mono(e->clock) - began_ns;
+    kap_sleep(KAP_MIN(lag_ns / LAG_PER_PAUSE_NS * took_ns, lag_ns));
+    return true;
+}
+
+/* Fires all timers that are due by the clock, or in a cluster requests a tick for them. A slowed worker fires one, so
+ * that its messages get their turn. Returns the time at which to call it again, or 0 if there is no timer. */
 static int64_t fire_timers(struct kap_worker *w)
 {
     if (kap_heap_peek(&w->timers))
@@ -304,8 +321,11 @@ static int64_t fire_timers(struct kap_worker *w)
             return at_ns;
         if (kap_engine_is_ordered(w->engine))
             return request_tick_once(w, now_ns);
+        const int64_t began_ns = begin_work(w->engine);
         fire_task_timers(w, t, now_ns);
         end_if_failed(w, t);
+        if (pause_if_slowed(w->engine, began_ns))
+            return now_ns;
     }
     return 0;
 }
@@ -630,17 +650,12 @@ void kap_engine_slow_workers(struct kap_engine *e, int64_t lag_ns)
 /* Processes a message, and then pauses if the workers are slowed. */
 static void run_message(struct kap_worker *w, struct kap_msg *m)
 {
-    const struct kap_engine *e = w->engine;
-    const int64_t slowed_until_ns = e->slowed_until_ns;
-    const int64_t began_ns = slowed_until_ns ? kap_clock_mono(e->clock) : 0;
+    const int64_t began_ns = begin_work(w->engine);
     bundle_alerts(w, true);
     m->run(w, m);
     bundle_alerts(w, false);
     kap_progress_made();
-    if (began_ns >= slowed_until_ns)
-        return;
-    const int64_t lag_ns = slowed_until_ns - began_ns, took_ns = kap_clock_mono(e->clock) - began_ns;
-    kap_sleep(KAP_MIN(lag_ns / LAG_PER_PAUSE_NS * took_ns, lag_ns));
+    (void)pause_if_slowed(w->engine, began_ns);
 }
 
 static _Thread_local struct kap_worker *self;
