@@ -84,6 +84,13 @@ static void drop_replaced_firings(struct kap_topics *ts, struct kap_active_alert
     }
 }
 
+/* Returns whether the leader's clock may be ahead, as the receiving member took a long expired post for a firing one.
+ */
+static bool is_leader_ahead_of(const struct kap_topics *ts, const struct kap_post *p)
+{
+    return p->ev->level != KAP_LEVEL_OK && p->ends_ns < kap_clock_wall(ts->opts.clock) - CLOCK_SKEW_MAX_NS;
+}
+
 /* Returns the expiry that a post gives an open firing. A post that is known to precede the latest one does not shorten
  * it. Around an absence any post may have waited in the network, so the sender keeps time to repeat the alert. But no
  * post has waited for longer than the absence has lasted. */
@@ -93,8 +100,7 @@ static int64_t get_new_expiry(const struct kap_topics *ts, const struct kap_acti
     if (p->ev->level != KAP_LEVEL_OK && is_clearly_before(p->ev->time_ns, get_latest_arrival(ts, o)))
         return KAP_MAX(p->ends_ns, firing->expires_ns);
     const int64_t now_ns = kap_clock_wall(ts->opts.clock);
-    /* The receiving member took the post for a firing one, so the leader's clock may be ahead. */
-    if (p->ev->level != KAP_LEVEL_OK && p->ends_ns < now_ns - CLOCK_SKEW_MAX_NS)
+    if (is_leader_ahead_of(ts, p))
         return KAP_MAX(p->ends_ns, KAP_MIN(firing->expires_ns, now_ns + KAP_REPOST_GRACE_NS));
     const int64_t held_ns = KAP_MIN(firing->expires_ns, kap_absence_get_grace_end(ts, o, firing));
     if (p->ends_ns >= held_ns)
@@ -131,7 +137,9 @@ static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, con
 {
     struct kap_alert_source *s = first ? first : find_firing(o, p->starts_ns);
     const uint64_t sender = hash_sender(p->ev);
-    const int64_t expires_ns = s && !first && s->level != KAP_LEVEL_OK ? get_new_expiry(ts, o, s, p) : p->ends_ns;
+    const int64_t expires_ns = s && !first && s->level != KAP_LEVEL_OK ? get_new_expiry(ts, o, s, p)
+                               : is_leader_ahead_of(ts, p) ? kap_clock_wall(ts->opts.clock) + KAP_REPOST_GRACE_NS
+                                                           : p->ends_ns;
     if (!s)
         drop_replaced_firings(ts, o, sender, p->starts_ns);
     if (!s && o->nsources == KAP_SOURCES_MAX)

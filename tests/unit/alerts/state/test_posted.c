@@ -667,6 +667,21 @@ WORLD_TEST(a_post_from_a_member_with_the_right_clock_ends_no_alert_at_a_leader_t
     SENT(w, "log:CRITICAL");
 }
 
+WORLD_TEST(a_new_alert_does_not_expire_at_once_at_a_leader_that_is_ahead)
+{
+    add_handler(w, "log", "");
+    struct kap_buf command = { 0 };
+    struct kap_event *ev = make_expiring(w, "t", 4 * KAP_MINUTE);
+    kap_command_post(ev, w->now_ns, w->now_ns + 4 * KAP_MINUTE, &command);
+    kap_event_unref(ev);
+    step_clock(w, KAP_HOUR);
+    execute(w, &command);
+    advance(w, KAP_MINUTE);
+    SENT(w, "log:CRITICAL");
+    advance(w, KAP_MINUTE + KAP_S); /* Its sender has really stopped. */
+    SENT(w, "log:OK");
+}
+
 WORLD_TEST(an_alert_expires_in_time_after_the_clock_was_corrected)
 {
     add_handler(w, "log", "");
