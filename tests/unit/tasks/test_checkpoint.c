@@ -488,12 +488,14 @@ static bool is_saved(struct server *s, int64_t since_s)
     return is_equal;
 }
 
+/* Checkpoints go on being written, so a second comparison could meet one that is being replaced. */
 static void await_checkpoint(struct server *s)
 {
     const int64_t since_s = kap_clock_wall(&kap_clock_system) / KAP_S - 20;
-    for (int i = 0; i < 10000 && !is_saved(s, since_s); i++)
+    for (int i = 0; !is_saved(s, since_s); i++) {
+        assert_true(i < 10000);
         usleep(1000);
-    assert_true(is_saved(s, since_s));
+    }
 }
 
 TEST_WITH(a_crash_goes_on_from_the_last_checkpoint, setup, teardown)
