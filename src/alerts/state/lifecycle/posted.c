@@ -84,8 +84,7 @@ static void drop_replaced_firings(struct kap_topics *ts, struct kap_active_alert
     }
 }
 
-/* Returns whether the leader's clock may be ahead, as the receiving member took a long expired post for a firing one.
- */
+/* Returns whether the leader's clock may be ahead: by that clock, a firing post has ended long ago. */
 static bool is_leader_ahead_of(const struct kap_topics *ts, const struct kap_post *p)
 {
     return p->ev->level != KAP_LEVEL_OK && p->ends_ns < kap_clock_wall(ts->opts.clock) - CLOCK_SKEW_MAX_NS;

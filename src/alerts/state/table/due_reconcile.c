@@ -49,7 +49,7 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
         return;
     if (pass->nadded > nadded && kap_handler_gets_every_event(h))
         kap_nflog_note_skipped(r, level);
-    /* What the other side of a partition gave an internal handler stays there, and `aggregate` would count twice. */
+    /* An internal handler gets no event again after a merge, because `aggregate` would count that event twice. */
     if (h->type->internal && kap_nflog_is_uncertain(r))
         kap_nflog_note_skipped(r, kap_nflog_get_handled_level(r));
     /* A restart forgets that the handler was replaced, after which the refusal of its request must not be final. */
