@@ -365,7 +365,8 @@ void *kap_write_intake_begin(const struct kap_api *api, struct kap_request *rq, 
     if (length && kap_str_to_i64(kap_str(length), &n) && n > 0)
         w.expected_bytes = (size_t)n;
     const int64_t waited_ns = measure_wait(rq);
-    if (waited_ns)
+    w.has_waited = waited_ns > 0;
+    if (w.has_waited)
         w.now_ns = kap_clock_wall(api->clock) - waited_ns;
     struct kap_input *input = kap_engine_parse_pieces(api->engine, &w);
     if (!input)
@@ -440,6 +441,7 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     struct intake *intake = kap_request_intake(rq);
     const int64_t waited_ns = intake ? intake->waited_ns : measure_wait(rq);
     w.now_ns = kap_clock_wall(api->clock) - waited_ns;
+    w.has_waited = waited_ns > 0;
     st->write_requests++;
     const size_t bytes = intake ? intake->bytes : w.body.n;
     st->write_bytes += bytes;
@@ -505,8 +507,6 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
                                    rq,         w,
                                    points,     bad_lines,
                                    *responses, points > 0 && (w.is_ordered || kap_input_is_ordered(input)) };
-        if (waited_ns)
-            kap_input_mark_waited(input);
         submit_write(&p);
     }
 }

@@ -37,7 +37,7 @@ bool cluster_input_is_resubmitted(struct kap_str bytes)
 bool cluster_input_has_waited(struct kap_str bytes)
 {
     struct kap_reader in = { .in = bytes };
-    return bytes.n && (kap_get_u64(&in, "flags") & CLUSTER_INPUT_WAITED);
+    return bytes.n && (kap_get_u64(&in, "flags") & (CLUSTER_INPUT_WAITED | CLUSTER_INPUT_RESENT));
 }
 
 bool cluster_input_read_write(struct kap_str bytes, struct kap_write *ret)

@@ -439,7 +439,8 @@ void cluster_input_end_resubmission(struct kap_cluster_input *input)
 /* --- Writes of line protocol --- */
 
 /* Returns the queued write to which the lines of `w` are to be appended. That is the last one if it has the same
- * properties and enough space, so lines that arrive while the loop is busy share an entry. The caller holds `lock`.
+ * properties, about the same time of arrival and enough space, so lines that arrive while the loop is busy share an
+ * entry. The caller holds `lock`.
  *
  * `is_of_side` means that the lines report a failed scrape, and are refused if this member leaves its view. */
 static struct cluster_input_write *get_write_for_lines(struct kap_cluster_input *input, const struct kap_write *w,
@@ -447,19 +448,22 @@ static struct cluster_input_write *get_write_for_lines(struct kap_cluster_input 
 {
     struct cluster_input_write *last = input->writes ? input->last_write : NULL;
     struct kap_write last_head;
+    const int64_t arrival_ns = w->has_waited ? w->now_ns : kap_clock_wall(input->opts.clock);
     if (last && !last->client && !last->is_repeated && !last->proposal.timeout_ns &&
         last->bytes.n + w->body.n < ENTRY_BYTES && cluster_input_read_write(kap_buf_str(&last->bytes), &last_head) &&
         last_head.is_own == w->is_own && last->proposal.is_bound_to_view == is_of_side &&
         last->proposal.is_looped == (w->loop != NULL) && kap_str_eq(last_head.db, w->db) &&
-        kap_str_eq(last_head.rp, w->rp))
+        kap_str_eq(last_head.rp, w->rp) && cluster_input_has_waited(kap_buf_str(&last->bytes)) == w->has_waited &&
+        llabs(arrival_ns - last_head.now_ns) < KAP_S)
         return last;
     struct kap_write head = *w;
-    head.now_ns = kap_clock_wall(input->opts.clock);
+    head.now_ns = arrival_ns;
     last = KAP_NEW(struct cluster_input_write);
     last->proposal.is_looped = w->loop != NULL;
     last->proposal.is_bound_to_view = is_of_side;
     input->looped += w->loop != NULL;
-    cluster_input_put_head(&last->bytes, w->is_own ? CLUSTER_INPUT_OWN : 0, &head);
+    cluster_input_put_head(&last->bytes,
+                           (w->is_own ? CLUSTER_INPUT_OWN : 0) | (w->has_waited ? CLUSTER_INPUT_WAITED : 0), &head);
     add_write(input, last);
     return last;
 }

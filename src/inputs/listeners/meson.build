@@ -1,5 +1,6 @@
 sources += files(
     'address.c',
+    'arrival.c',
     'collectd.c',
     'graphite.c',
     'intake.c',

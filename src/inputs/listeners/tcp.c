@@ -7,6 +7,7 @@
 #include "base/threads/thread.h"
 #include "base/time/duration.h"
 #include "inputs/listeners/address.h"
+#include "inputs/listeners/arrival.h"
 
 #include <errno.h>
 #include <sys/epoll.h>
@@ -72,17 +73,16 @@ static void log_parse_error(const struct listener *l, const char *why)
                   kap_kv_s("err", why));
 }
 
-/* Writes the points that were parsed from `bytes` bytes of input, and updates the statistics. */
-static void write_points(struct kap_tcp *t, struct listener *l, struct kap_parsed_input *parsed, size_t bytes)
+/* Writes the points that were parsed from `bytes` bytes of input as the body of `w`, and updates the statistics. */
+static void write_points(struct kap_tcp *t, struct listener *l, struct kap_write *w, struct kap_parsed_input *parsed,
+                         size_t bytes)
 {
-    const struct kap_write w = {
-        .db = kap_str(l->db), .rp = kap_str(l->rp), .precision = KAP_STR("n"), .body = kap_buf_str(&parsed->lines)
-    };
+    w->body = kap_buf_str(&parsed->lines);
     struct kap_error err;
     size_t points = 0;
     if (parsed->invalid)
         log_parse_error(l, parsed->first_error.msg);
-    if (parsed->lines.n && kap_intake_write(t->intake, &w, &points, &err) != KAP_OK)
+    if (parsed->lines.n && kap_intake_write(t->intake, w, &points, &err) != KAP_OK)
         log_parse_error(l, err.msg);
     kap_lock(&t->lock);
     l->stats.bytes_rx += (int64_t)bytes;
@@ -93,15 +93,17 @@ static void write_points(struct kap_tcp *t, struct listener *l, struct kap_parse
 
 /* Parses and removes all complete messages in the connection's buffer, writes their points and sends any responses.
  * Returns false if the connection has to be closed. */
-static bool process_input(struct kap_tcp *t, struct connection *c)
+static bool process_input(struct kap_tcp *t, struct connection *c, int64_t arrival_ns)
 {
+    struct kap_write w = { .db = kap_str(c->listener->db), .rp = kap_str(c->listener->rp), .precision = KAP_STR("n") };
     bool stays_open = true;
     size_t at = 0;
     for (size_t n = 1; n && stays_open && at < c->in.n; at += n) {
         struct kap_parsed_input parsed = { 0 };
         const struct kap_str rest = kap_strn(c->in.p + at, c->in.n - at);
-        n = c->listener->parse(c->listener->protocol, rest, kap_clock_wall(&kap_clock_system), &parsed);
-        write_points(t, c->listener, &parsed, n);
+        kap_arrival_date_write(&w, arrival_ns);
+        n = c->listener->parse(c->listener->protocol, rest, w.now_ns, &parsed);
+        write_points(t, c->listener, &w, &parsed, n);
         stays_open = !parsed.should_close;
         /* Responses are short, so the thread does not wait for a client that fails to read them. */
         if (parsed.response.n)
@@ -119,12 +121,13 @@ static bool process_input(struct kap_tcp *t, struct connection *c)
 static void read_connection(struct kap_tcp *t, struct connection *c)
 {
     char *p = kap_buf_reserve(&c->in, READ_BYTES);
-    const ssize_t n = recv(c->fd, p, READ_BYTES, MSG_DONTWAIT);
+    int64_t arrival_ns;
+    const ssize_t n = kap_arrival_receive(c->fd, p, READ_BYTES, &arrival_ns);
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return;
     if (n > 0)
         c->in.n += (size_t)n;
-    if (n <= 0 || !process_input(t, c))
+    if (n <= 0 || !process_input(t, c, arrival_ns))
         close_connection(t, c);
 }
 
@@ -256,6 +259,7 @@ static int listen_at(const struct addrinfo *a)
     if (fd < 0)
         return -1;
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int));
+    kap_arrival_enable(fd);
     if (a->ai_family == AF_INET6) /* Let "::" accept IPv4 connections too. */
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){ 0 }, sizeof(int));
     if (bind(fd, a->ai_addr, a->ai_addrlen) == 0 && listen(fd, SOMAXCONN) == 0)

@@ -9,6 +9,7 @@
 #include "base/threads/thread.h"
 #include "base/threads/timer.h"
 #include "inputs/listeners/address.h"
+#include "inputs/listeners/arrival.h"
 #include "stream/engine/overload.h"
 
 #include <errno.h>
@@ -44,6 +45,7 @@ struct kap_udp_socket {
 struct datagram {
     struct kap_udp_socket *socket;
     struct datagram *next;
+    int64_t arrival_ns; /* A monotonic time. */
     size_t n;
     char text[]; /* The `n` bytes of the datagram, followed by a newline. */
 };
@@ -78,10 +80,10 @@ static void set_epoll_events(const struct kap_udp *u, struct kap_udp_socket *s, 
 }
 
 /* Queues a copy of the datagram that was just received. Returns whether the socket may queue another one. */
-static bool enqueue(struct kap_udp *u, struct kap_udp_socket *s, size_t bytes)
+static bool enqueue(struct kap_udp *u, struct kap_udp_socket *s, size_t bytes, int64_t arrival_ns)
 {
     struct datagram *d = kap_alloc(sizeof *d + bytes + 1);
-    *d = (struct datagram){ .socket = s, .n = bytes };
+    *d = (struct datagram){ .socket = s, .arrival_ns = arrival_ns, .n = bytes };
     memcpy(d->text, u->datagram, bytes);
     d->text[bytes] = '\n';
     kap_lock(&u->lock);
@@ -101,9 +103,10 @@ static bool enqueue(struct kap_udp *u, struct kap_udp_socket *s, size_t bytes)
 /* Receives and queues one datagram. Returns false if there was none, or if the socket may not queue any more. */
 static bool read_datagram(struct kap_udp *u, struct kap_udp_socket *s)
 {
-    const ssize_t n = recv(s->fd, u->datagram, sizeof u->datagram, MSG_DONTWAIT);
+    int64_t arrival_ns;
+    const ssize_t n = kap_arrival_receive(s->fd, u->datagram, sizeof u->datagram, &arrival_ns);
     if (n >= 0)
-        return enqueue(u, s, (size_t)n);
+        return enqueue(u, s, (size_t)n, arrival_ns);
     if (errno != EAGAIN && errno != EINTR) {
         kap_lock(&u->lock);
         s->stats.read_fail++;
@@ -178,16 +181,15 @@ static enum kap_status write_datagram(struct kap_udp *u, const struct datagram *
     const struct kap_udp_socket *s = d->socket;
     struct kap_parsed_input parsed = { 0 };
     struct kap_error err;
+    struct kap_write w = {
+        .db = kap_str(s->db), .rp = kap_str(s->rp), .precision = KAP_STR("n"), .is_subscribed = s->is_subscription
+    };
+    kap_arrival_date_write(&w, d->arrival_ns);
     if (s->parse)
-        (void)s->parse(s->protocol, kap_strn(d->text, d->n + s->needs_newline), kap_clock_wall(&kap_clock_system),
-                       &parsed);
+        (void)s->parse(s->protocol, kap_strn(d->text, d->n + s->needs_newline), w.now_ns, &parsed);
     if (parsed.invalid)
         log_parse_error(s, parsed.first_error.msg);
-    const struct kap_write w = { .db = kap_str(s->db),
-                                 .rp = kap_str(s->rp),
-                                 .precision = KAP_STR("n"),
-                                 .is_subscribed = s->is_subscription,
-                                 .body = s->parse ? kap_buf_str(&parsed.lines) : kap_strn(d->text, d->n) };
+    w.body = s->parse ? kap_buf_str(&parsed.lines) : kap_strn(d->text, d->n);
     const enum kap_status st = kap_intake_write(u->intake, &w, ret_points, &err);
     if (st == KAP_EINVAL)
         log_parse_error(s, err.msg);
@@ -350,6 +352,7 @@ static int bind_socket(const struct addrinfo *a, const struct kap_udp_options *o
     if (fd < 0)
         return -1;
     const int bytes = (int)KAP_MIN(o->read_buffer_bytes, INT32_MAX);
+    kap_arrival_enable(fd);
     if (a->ai_family == AF_INET6) /* Let "::" receive IPv4 datagrams too. */
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){ 0 }, sizeof(int));
     if ((bytes > 0 && setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes) != 0) ||

@@ -223,6 +223,8 @@ struct kap_write {
     size_t expected_bytes;
     /* The time for lines without a timestamp. 0 means the current time. */
     int64_t now_ns;
+    /* The write has waited at this server (stream/runtime/waited_points.h), and arrived at `now_ns`. */
+    bool has_waited;
     /* This server has made the points, so they do not show that data are arriving. */
     bool is_own;
     /* The body is a remote write of Prometheus (base/data/remote_write.h). */

@@ -426,7 +426,7 @@ static struct kap_input *begin_input(struct kap_engine *e, const struct kap_writ
     in->is_loopback = false;
     in->is_ordered = w->is_ordered;
     in->is_own = w->is_own;
-    in->at = (struct kap_entry_time){ 0 };
+    in->at = (struct kap_entry_time){ .has_waited = w->has_waited };
     in->bookmark = KAP_STR("");
     in->began_ns = kap_clock_wall(e->clock);
     const bool is_read = has_readers(en);

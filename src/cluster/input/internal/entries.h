@@ -52,7 +52,7 @@ void cluster_input_put_source(struct kap_buf *out, unsigned flags, const struct 
 bool cluster_input_read_write(struct kap_str bytes, struct kap_write *ret);
 /* Returns true if the entry has the flag CLUSTER_INPUT_RESUBMITTED. */
 bool cluster_input_is_resubmitted(struct kap_str bytes);
-/* Returns true if the entry has the flag CLUSTER_INPUT_WAITED. */
+/* Returns true if the entry has waited at its member, or through a change of the view. */
 bool cluster_input_has_waited(struct kap_str bytes);
 /* Returns the description by which crash reports and the quarantine (base/daemon/quarantine.h) identify an entry.
  * `digest`, the replicated log's hash of the write, is used only if the entry has no trailer. */
