@@ -348,7 +348,7 @@ static void raise_alert(const struct heartbeat *h, struct kap_str topic, struct 
         .since_ns = h->alert ? h->alert->open_ns : due_ns,
         .summary = h->rule->message.n ? h->rule->message
                                       : kap_str(kap_arena_printf(arena, "The heartbeat %.*s %s", KAP_STR_ARG(h->name),
-                                                                 failure.n ? "reports a failure" : "is overdue")),
+                                                                 failure.n ? "has reported a failure" : "is overdue")),
         .description = kap_buf_str(&facts),
         .labels = labels,
     };

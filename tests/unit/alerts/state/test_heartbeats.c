@@ -101,7 +101,7 @@ WORLD_TEST(a_failure_alerts_even_by_a_slow_clock_and_only_a_later_success_ends_i
     kap_command_failed_ping(KAP_STR("backup"), w->now_ns - KAP_MINUTE, KAP_STR("state=fail"), &command);
     execute(w, &command);
     SENT(w, "log:CRITICAL");
-    STR_EQ(kap_buf_str(&w->message), "The heartbeat backup reports a failure");
+    STR_EQ(kap_buf_str(&w->message), "The heartbeat backup has reported a failure");
     ping_at(w, w->now_ns - KAP_MINUTE);
     advance(w, 2 * KAP_HOUR);
     SENT(w, "");
