@@ -1,6 +1,7 @@
-/* Points have *waited* if their write lay unread or queued at its server for a second or longer, as during a pause.
- * Writes that arrived after it may have been processed first, and these points must not end an alert that newer ones
- * have confirmed. Any other old point is its sender's latest word, and counts as such.
+/* Points have *waited* if their write lay unread or queued at its server for a second or longer, as during a pause, or
+ * if the cluster's view changed before it was committed. Writes that arrived after it may have been processed first,
+ * and the level that their newer points have given an alert must prevail. Any other old point is its sender's latest
+ * word, and counts as such.
  *
  * Threads: the value belongs to the calling thread. node.c implements the functions. */
 #ifndef KAP_STREAM_RUNTIME_WAITED_POINTS_H

@@ -1,24 +1,42 @@
-"""A point that has waited at a suspended server ends no alert that newer points have confirmed, but a real recovery does."""
+"""A point that has waited at a suspended server does not overrule newer points, but its outage or real recovery is reported."""
 import contextlib
 import os
 import pathlib
 import signal
+import socket
 import sys
 import time
 import unittest
 
-from cluster import soak_only, wait_equal, wait_for, wait_one_view, wait_settled
+from cluster import free_ports, soak_only, wait_equal, wait_for, wait_one_view, wait_settled
 from problem_scene import Scene
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 ALERT = '''|alert().id('{{ .TaskName }} {{ index .Tags "host" }}').crit(lambda: %s).stateChangesOnly().topic('hosts')'''
-RULES = {'plain': ALERT % '"v" > 0', 'lasting': '|stateDuration(lambda: "v" > 0)' + ALERT % '"state_duration" >= 5'}
+RULES = {'plain': ALERT % '"v" > 0' + '.warn(lambda: "v" < 0)',
+         'lasting': '|stateDuration(lambda: "v" > 0)' + ALERT % '"state_duration" >= 5'}
+LISTENERS = '''
+[[udp]]
+  enabled = true
+  bind-address = "127.0.0.1:%(udp)d"
+  database = "machine"
+  retention-policy = "autogen"
+[[graphite]]
+  enabled = true
+  bind-address = "127.0.0.1:%(graphite)d"
+  database = "machine"
+  retention-policy = "autogen"
+  templates = ["measurement.host.field"]
+'''
 
 
 class WaitingWrites(unittest.TestCase):
     def start(self, count, suspends_leader=True):
         scene = self.enterContext(Scene(BUILD, count))
         self.members, self.began_s, self.markers = scene.members, int(time.time()) - 100, 0
+        self.ports = {member: dict(zip(('udp', 'graphite'), free_ports(2))) for member in self.members}
+        for member, ports in self.ports.items():
+            member.write_config(LISTENERS % ports)
         scene.start()
         self.pages = scene.open_sink()
         scene.add_handler('hosts', 'pages', self.pages)
@@ -49,6 +67,15 @@ class WaitingWrites(unittest.TestCase):
 
     def begin_write(self, connection, *points):
         connection.request('POST', '/write?db=machine', self.make_lines(*points))
+
+    def send_datagram(self, *points):
+        with socket.socket(type=socket.SOCK_DGRAM) as sender:
+            sender.sendto(self.make_lines(*points).encode(), ('127.0.0.1', self.ports[self.slow]['udp']))
+
+    def send_graphite(self, *points):
+        with socket.create_connection(('127.0.0.1', self.ports[self.slow]['graphite'])) as sender:
+            sender.sendall(''.join(f'm.{host}.v {v}' + ('' if at is None else f' {self.began_s + at}') + '\n'
+                                   for host, v, at in points).encode())
 
     @contextlib.contextmanager
     def suspend(self):
@@ -98,6 +125,30 @@ class WaitingWrites(unittest.TestCase):
         # A recovery with an old time that has not waited is its sender's latest word.
         wait_for('the alert ends', lambda: self.write(('new', 0, 25)) or self.read_levels()['plain new'] == ['CRITICAL', 'OK'], 60)
 
+    def play_overtaken_points(self, send):
+        """`send` passes points to the suspended member. Only the host `down` has no newer point."""
+        self.write(('over', 1, 0), ('brief', 0, 0), ('down', 0, 0), ('worse', -1, 0))
+        self.expect({'plain over': ['CRITICAL'], 'plain worse': ['WARNING']})
+        levels = {'plain over': ['CRITICAL', 'OK'], 'plain worse': ['WARNING', 'OK'], 'plain new': ['CRITICAL'], 'plain undated': ['CRITICAL']}
+        with self.suspend():
+            send(('over', 1, 2), ('brief', 1, 20), ('brief', 1, 21), ('new', 0, 20), ('undated', 0, None),
+                 ('worse', 1, 20), ('down', 1, 20))
+            time.sleep(3)  # These points are clearly older than what follows.
+            wait_for('the others accept the write', lambda: self.other.request('POST', '/write?db=machine', self.make_lines(
+                ('over', 0, 30), ('brief', 0, 30), ('worse', 0, 30), ('new', 1, 30), ('undated', 1, None)), timeout=60)[0] == 204, 60)
+            self.expect(levels)
+        self.settle()
+        self.expect(levels | {'plain brief': ['CRITICAL', 'OK'], 'plain down': ['CRITICAL'],
+                              'plain worse': ['WARNING', 'OK', 'CRITICAL', 'OK']})
+
+    def test_datagrams_at_a_follower(self):
+        self.start(3, suspends_leader=False)
+        self.play_overtaken_points(self.send_datagram)
+
+    def test_graphite_at_a_leader(self):
+        self.start(3, suspends_leader=True)
+        self.play_overtaken_points(self.send_graphite)
+
     def test_at_a_follower_of_three(self):
         self.start(3, suspends_leader=False)
         self.play_cluster()
@@ -123,12 +174,15 @@ class WaitingWrites(unittest.TestCase):
         self.write(('healed', 1, 0))
         first, newer, last = (self.connect() for _ in range(3))
         with self.suspend():
-            self.begin_write(newer, ('a', 1, 30), ('b', 1, 30))
-            self.begin_write(first, ('a', 0, 20), ('healed', 0, 20))
-            self.begin_write(last, ('b', 0, 20))
+            self.begin_write(newer, ('a', 1, 30), ('b', 1, 30), ('c', 0, 30), ('d', 0, 30), ('e', 1, 30), ('f', 1, 30))
+            self.begin_write(first, ('a', 0, 20), ('c', 1, 20), ('healed', 0, 20))
+            self.begin_write(last, ('b', 0, 20), ('d', 1, 20))
+            self.send_datagram(('e', 0, 20))
+            self.send_graphite(('f', 0, 20))
             time.sleep(3)
         self.assertEqual([connection.getresponse().status for connection in (first, newer, last)], [204] * 3)
-        self.expect({'plain a': ['CRITICAL'], 'plain b': ['CRITICAL'], 'plain healed': ['CRITICAL', 'OK']})
+        self.expect({f'plain {host}': ['CRITICAL'] for host in 'abef'}
+                    | {f'plain {host}': ['CRITICAL', 'OK'] for host in ('c', 'd', 'healed')})
 
 
 if __name__ == '__main__':

@@ -289,6 +289,8 @@ struct group {
         /* If `kind` is RECOVERED: the data time of the latest event. */
         int64_t last_ns;
     };
+    /* The data time of the newest point for which no condition has failed, or 0. Only streams have it. */
+    int64_t certain_ns;
     /* alert_hash_subject() of the latest message with an event ID, or 0 if the next message has to look up its ID. */
     uint32_t subject_hash;
     /* The lowest bits of the hash of the event ID. */
@@ -301,6 +303,8 @@ struct group {
     bool has_other_ids : 1;
     /* The level of the latest event. */
     unsigned event_level : 2;
+    /* The highest level that events have reported for the present alert, or else for the one that ended last. */
+    unsigned peak_level : 2;
     /* A replayed message has raised an event that the topic lacked, so the topic lacks the following ones too. */
     bool is_ahead_of_topic : 1;
 };
@@ -341,11 +345,17 @@ static inline enum kap_level alert_current_level(const struct group *g)
 {
     return g->kind == ALERTED ? (enum kap_level)g->alerted->history[g->alerted->newest] : KAP_LEVEL_OK;
 }
-/* Evaluates the conditions for a point of `g`, and stores the new level in *ret. Returns false, with the level OK, if
- * no condition can be evaluated. Without keepLevelOnError(FALSE) it also returns false if the level would fall although
- * its own condition has failed. */
-bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p, const struct group *g,
-                          enum kap_level *ret);
+/* How much the conditions say about a point's level. */
+enum level_certainty {
+    /* No condition can be evaluated. Without keepLevelOnError(FALSE) this is also the result if the level would fall
+     * although its own condition has failed. */
+    LEVEL_UNKNOWN,
+    LEVEL_PARTIAL, /* Some conditions have failed, and the level follows from the others. */
+    LEVEL_CERTAIN,
+};
+/* Evaluates the conditions for a point of `g`, and stores the new level in *ret. That is OK if all of them fail. */
+enum level_certainty alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p,
+                                          const struct group *g, enum kap_level *ret);
 /* Like alert_decide_event(), and remembers which fields `cause` has, if that point has set the level. */
 bool alert_decide_for_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                             struct kap_alert_verdict *v, const struct kap_point *cause);

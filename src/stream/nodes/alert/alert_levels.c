@@ -125,8 +125,8 @@ static enum kap_level compute_next_level(struct evaluation *e, enum kap_level cu
     return lower;
 }
 
-bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p, const struct group *g,
-                          enum kap_level *ret)
+enum level_certainty alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p,
+                                          const struct group *g, enum kap_level *ret)
 {
     const enum kap_level current = alert_current_level(g);
     struct evaluation e = { n, s->compiled, p, g };
@@ -134,8 +134,8 @@ bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_
     if (e.has_result && !e.has_failure)
         kap_node_note_success_after_failure(n);
     if (!s->cfg->recovers_on_error && *ret < current && (e.failed_levels & 1U << current))
-        return false;
-    return e.has_result || !e.has_failure;
+        return LEVEL_UNKNOWN;
+    return !e.has_failure ? LEVEL_CERTAIN : e.has_result ? LEVEL_PARTIAL : LEVEL_UNKNOWN;
 }
 
 bool alert_decide_for_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
@@ -523,7 +523,7 @@ static void adopt_event(const struct state *s, struct group *g, const struct lat
         a->first_ns = get_alert_begin(known);
     a->is_adopted = true;
     a->is_from_replica = false;
-    g->event_level = known->level & 3U;
+    g->peak_level = g->event_level = known->level & 3U;
 }
 
 void alert_inherit_event(struct kap_node *n, const struct state *s, struct group *g, const struct kap_event *ev)
@@ -620,6 +620,8 @@ bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, co
     if (has_returned) /* The alert table recognizes a renewal by the duration of 0. */
         a->first_ns = a->last_ns;
     v->duration_ns = a->last_ns - a->first_ns;
+    if (g->event_level == KAP_LEVEL_OK || v->level > g->peak_level)
+        g->peak_level = v->level & 3U;
     g->event_level = v->level & 3U;
     return true;
 }

@@ -71,10 +71,32 @@ static void send_event(struct kap_node *n, struct state *s, struct group *g, con
         alert_collect(n, s, g, ev);
 }
 
-/* Returns true if a newer message of the open alert was evaluated while this one was waiting at its server. */
-static bool is_overtaken(const struct kap_node *n, const struct alerted *a, int64_t time_ns)
+/* Returns true if a message with the time `newer_ns` has overtaken the present one, which was waiting at its server. */
+static bool is_overtaken(const struct kap_node *n, int64_t time_ns, int64_t newer_ns)
 {
-    return time_ns < a->seen_ns && kap_points_have_waited() && !kap_was_far_ahead(n, a->seen_ns, time_ns);
+    return time_ns < newer_ns && kap_points_have_waited() && !kap_was_far_ahead(n, newer_ns, time_ns);
+}
+
+static inline void note_certain_point(const struct kap_node *n, struct group *g, int64_t time_ns)
+{
+    if (time_ns >= g->certain_ns || kap_was_far_ahead(n, g->certain_ns, time_ns))
+        g->certain_ns = time_ns;
+}
+
+/* Returns true if the verdict would raise the level, although a newer point has shown that its cause is over. That is
+ * not known if the level has a reset expression, which was not evaluated for the newer point. */
+static bool is_rise_over(const struct kap_node *n, const struct state *s, const struct group *g,
+                         const struct kap_alert_verdict *v)
+{
+    return v->level > alert_current_level(g) && g->certain_ns && is_overtaken(n, v->time_ns, g->certain_ns) &&
+           !s->compiled->resets[v->level];
+}
+
+/* Returns true if events have reported this level or a higher one, for an alert that lasted beyond the verdict. */
+static bool is_rise_reported(const struct group *g, const struct kap_alert_verdict *v)
+{
+    return v->level <= g->peak_level && g->kind != ALWAYS_OK &&
+           v->time_ns < (g->kind == ALERTED ? g->alerted->last_ns : g->last_ns);
 }
 
 /* Returns true if the verdict must be ignored because a window above the node is not full, because it would lower a
@@ -85,7 +107,7 @@ static bool is_verdict_ignored(struct kap_node *n, struct state *s, struct group
     const bool is_ignored = (s->count_warmup.seen && alert_lacks_count(n, s, g, kg, v->level)) ||
                             (s->period_warmup.span_ns && alert_lacks_points(n, s, g, v, end_ns)) ||
                             (v->level < alert_current_level(g) &&
-                             (n->instance->is_cut_short || is_overtaken(n, g->alerted, end_ns) ||
+                             (n->instance->is_cut_short || is_overtaken(n, end_ns, g->alerted->seen_ns) ||
                               kap_succession_is_warming_up(n, kg, g->alerted->first_ns, end_ns))) ||
                             (v->level != KAP_LEVEL_OK && kap_lifecycle_is_retired(n->instance, kg));
     if (is_ignored && g->kind == ALERTED) /* The alert still has data. */
@@ -109,14 +131,39 @@ static bool is_outdated(const struct group *g, int64_t time_ns)
     return g->kind == RECOVERED ? time_ns < g->last_ns : g->alerted->has_event && time_ns < g->alerted->last_ns;
 }
 
-/* Determines the level of a point. If an event is due, it sends the event and passes the point on. */
+/* Records the verdict, and returns the event that it makes due, with the data of `p`. Returns NULL if none is due. */
+static struct kap_event *make_due_event(struct kap_node *n, struct state *s, struct group *g,
+                                        const struct kap_alert_subject *sub, struct kap_alert_verdict *v,
+                                        const struct kap_point *p)
+{
+    struct kap_str id;
+    const bool is_due = alert_decide_for_point(n, s, g, sub->group, v, p) && alert_event_id(n, s, sub, &id);
+    return is_due ? alert_make_event(n, s, sub, v, id, p) : NULL;
+}
+
+/* Returns to the `level` of the newest point, after the overtaken point `p` has raised it. The newest point is not
+ * kept, so the event has the data of `p`, and its message says why. */
+static void restore_level(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
+                          const struct kap_point *p, enum kap_level level)
+{
+    struct kap_alert_verdict v = { .time_ns = g->certain_ns, .level = level };
+    struct kap_event *ev = make_due_event(n, s, g, sub, &v, p);
+    if (!ev)
+        return;
+    ev->message = kap_str(kap_arena_printf(ev->arena, "%.*s (a newer point has this level)", KAP_STR_ARG(ev->message)));
+    send_event(n, s, g, sub->group, &v, ev);
+    kap_event_unref(ev);
+}
+
+/* Determines the level of a point. If an event is due, it sends the event and passes the point on. A problem that only
+ * an overtaken point shows is still reported, and then ended, as if the points had come in their order. */
 static void evaluate_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                            const struct kap_point *p)
 {
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
     alert_follow_table_end(n, s, g, sub, p->time_ns);
-    const bool is_ignored = !alert_evaluate_level(n, s, p, g, &v.level) &&
-                            (!s->cfg->recovers_on_error || continues_previous(g, p));
+    const enum level_certainty certainty = alert_evaluate_level(n, s, p, g, &v.level);
+    const bool is_ignored = certainty == LEVEL_UNKNOWN && (!s->cfg->recovers_on_error || continues_previous(g, p));
     if (is_ignored)
         v.level = alert_current_level(g);
     else if (is_verdict_ignored(n, s, g, sub->group, &v, p->time_ns))
@@ -131,14 +178,20 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
         return;
     if (g->has_other_ids)
         alert_ids_note(s, p->group, p->time_ns, v.level);
-    struct kap_str id;
-    if (!alert_decide_for_point(n, s, g, sub->group, &v, p) || !alert_event_id(n, s, sub, &id))
+    const enum kap_level former = alert_current_level(g);
+    const bool is_over = is_rise_over(n, s, g, &v);
+    if (is_over && is_rise_reported(g, &v))
         return;
-    struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
-    send_event(n, s, g, sub->group, &v, ev);
-    if (!ev->is_quiet)
+    if (certainty == LEVEL_CERTAIN)
+        note_certain_point(n, g, p->time_ns);
+    struct kap_event *ev = make_due_event(n, s, g, sub, &v, p);
+    if (ev)
+        send_event(n, s, g, sub->group, &v, ev);
+    if (ev && !ev->is_quiet)
         alert_pass_point(n, s, p, ev);
     kap_event_unref(ev);
+    if (is_over)
+        restore_level(n, s, g, sub, p, former);
 }
 
 /* Ends the alerts of the group's other event IDs that an OK message has superseded (see alert_ids.c). Their recoveries
@@ -220,16 +273,14 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
     routine.n = k;
     const uint32_t evaluated = evaluate_rows(n, s->compiled, routine, levels);
     int64_t newest_ns = INT64_MIN;
-    bool has_alerted = false;
-    for (k = 0; k < evaluated && levels[r->at[k]] == alert_current_level(gs[k]); k++) {
+    for (k = 0; k < evaluated && levels[r->at[k]] == alert_current_level(gs[k]); k++)
         newest_ns = KAP_MAX(newest_ns, r->points->time_ns[r->at[k]]);
-        has_alerted |= ((const struct group *)gs[k])->kind == ALERTED;
-    }
     routine.n = k;
     if (newest_ns >= s->samples.from_ns && s->samples.store)
         routine.n = kap_eval_samples_add_rows(&s->samples, &routine, levels);
-    for (k = 0; has_alerted && k < routine.n; k++) {
-        const struct group *g = gs[k];
+    for (k = 0; k < routine.n; k++) {
+        struct group *g = gs[k];
+        note_certain_point(n, g, r->points->time_ns[r->at[k]]);
         if (g->kind != ALERTED)
             continue;
         alert_note_level(s, g->alerted, levels[r->at[k]], r->points->time_ns[r->at[k]]);
@@ -264,7 +315,8 @@ static const struct kap_point *find_batch_level(struct kap_node *n, struct state
     const struct kap_point *chosen = NULL;
     for (size_t i = 0; i < s->batch.n; i++) {
         enum kap_level l;
-        const bool is_ignored = !alert_evaluate_level(n, s, s->batch.points[i], g, &l) && !s->cfg->recovers_on_error;
+        const bool is_ignored = alert_evaluate_level(n, s, s->batch.points[i], g, &l) == LEVEL_UNKNOWN &&
+                                !s->cfg->recovers_on_error;
         lowest = KAP_MIN(lowest, is_ignored ? alert_current_level(g) : l);
         if (!is_ignored && (l > highest || !chosen)) {
             highest = l;

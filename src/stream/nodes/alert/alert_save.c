@@ -1,7 +1,8 @@
 /* Saves and loads the snapshots of the alert node, which alert_impl.h explains.
  *
  * A snapshot has four kinds of records, and this file has a section with the writer and the reader of each:
- * - The *levels* of a group: the state of its current event ID, followed by the states of any other IDs.
+ * - The *levels* of a group: the time of its newest point, the state of its current event ID, and the states of any
+ *   other IDs.
  * - The *held message* of a group: a point or batch that waits until it is known whether the group continues the alert
  *   of another one (alert_succession.c).
  * - The *usable data* of a group's open alerts, if the task follows hosts: when and how often messages have arrived
@@ -29,6 +30,8 @@
 /* The versions that mark a held message and usable data. */
 #define HELD_VERSION 3
 #define DATA_VERSION 4
+/* The version that marks the time of the newest point. The rest of the levels, if any, follows it. */
+#define NEWEST_VERSION 6
 
 /* --- The levels of a group --- */
 
@@ -68,6 +71,25 @@ static void save_other(void *ctx, const struct group *state)
 {
     const struct save_context *to = ctx;
     save_state(to->w, to->s, state, true);
+}
+
+/* Writes what decides on overtaken points (alert_run.c), for the current event ID. Release 0.7.0 cannot read it. */
+static void save_newest(const struct state *s, const struct group *g, struct kap_buf *out)
+{
+    if (!g->certain_ns || kap_saving_has_older_reader())
+        return;
+    struct kap_snap w = kap_snap_writer(out, NEWEST_VERSION);
+    kap_snap_i64(&w, g->certain_ns);
+    kap_snap_byte(&w, g->peak_level);
+    kap_snap_u64(&w, s->id_has_tags ? g->id : 0);
+}
+
+/* Reads what save_newest() wrote. */
+static void load_newest(struct group *g, struct kap_snap *r)
+{
+    g->certain_ns = kap_snap_get_i64(r);
+    g->peak_level = kap_snap_get_byte(r) & 3U;
+    g->id = kap_snap_get_u64(r) & ID_BITS;
 }
 
 /* Writes the states of all event IDs of a group. A group that has always been OK writes nothing. The state of a group
@@ -300,6 +322,7 @@ void alert_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, 
         save_node_state(n, s, out);
         return;
     }
+    save_newest(s, gs, out);
     save_levels(s, gs, g, out);
     save_held(n, alert_find_held(s, g));
     save_data(n, s, gs, g);
@@ -311,18 +334,21 @@ static enum kap_status load_group(struct kap_node *n, struct state *s, struct gr
                                   struct kap_str data, struct kap_error *err)
 {
     struct kap_snap r;
-    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, LAMBDA_STATES_VERSION, err));
+    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, NEWEST_VERSION, err));
     if (r.version == LAMBDA_STATES_VERSION)
         return alert_load_lambda_states(n, s, kg, &r, err);
     if (r.version == DATA_VERSION) {
         load_data(s, g, kg, &r);
         return kap_snap_end(&r, err);
     }
-    if (r.version == HELD_VERSION) {
-        load_held(n, s, kg, &r);
+    if (r.version == HELD_VERSION || r.version == NEWEST_VERSION) {
+        if (r.version == HELD_VERSION)
+            load_held(n, s, kg, &r);
+        else
+            load_newest(g, &r);
         if (r.bad || r.in.n == 0)
             return kap_snap_end(&r, err);
-        /* The format allows the levels to follow the held message in the same record. */
+        /* The format allows the levels to follow either in the same record. */
         KAP_TRY(kap_snap_reader_since(&r, r.in, PLAIN_VERSION, SNAPSHOT_VERSION, err));
     }
     KAP_TRY(load_levels(n, s, g, kg, &r, err));

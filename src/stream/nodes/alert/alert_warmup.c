@@ -81,7 +81,7 @@ bool alert_is_level_uncertain(struct kap_node *n, struct state *s, const struct 
         if (!raise_bounds(n, p, g->alerted->seen_ns, high, &s->fields))
             return false;
         const struct kap_point longest = kap_point_with(p, &s->fields);
-        if (!alert_evaluate_level(n, s, &longest, g, &level) || level < current)
+        if (alert_evaluate_level(n, s, &longest, g, &level) == LEVEL_UNKNOWN || level < current)
             return false;
     }
     return true;

@@ -5,6 +5,7 @@
 #include "base/memory/mem.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/runtime/instance.h"
+#include "stream/runtime/waited_points.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
@@ -972,6 +973,78 @@ TEST(sigma_compares_a_point_with_its_own_group)
     assert_int_equal(count_outliers(".groupBy('host')", 12), 0);
     assert_int_equal(count_outliers("", 500), 0);
     assert_int_equal(count_outliers("", 5000), 1);
+}
+
+/* Feeds the values `before` from the second 1 on, `newer` from 30 on, and then `waited` from 20 on. It does so once
+ * more with a move of the task's state before the last step, and expects the same `events` from that step. */
+static void expect_after_wait(const char *script, const char *before, const char *newer, const char *waited,
+                              const char *events)
+{
+    for (int moves = 0; moves < 2; moves++) {
+        struct world w;
+        world_open(&w);
+        struct kap_runner *rig = task(&w, script);
+        feed(rig, "m,h=a", 1, before);
+        feed(rig, "m,h=a", 30, newer);
+        kap_buf_done(&w.events);
+        if (moves) {
+            KAP_AUTO_BUF struct kap_buf saved = { 0 };
+            struct kap_error err;
+            kap_runner_save(rig, &saved);
+            kap_runner_free(rig);
+            w.runs--;
+            rig = task(&w, script);
+            assert_int_equal(kap_runner_load(rig, kap_buf_str(&saved), &err), KAP_OK);
+        }
+        kap_set_points_waited(true);
+        feed(rig, "m,h=a", 20, waited);
+        kap_set_points_waited(false);
+        expect(&w, events);
+        kap_runner_free(rig);
+        world_close(&w);
+    }
+}
+
+#define WAITED_RULE "stream|from()|alert().topic('x').warn(lambda: \"v\" > 1.0).crit(lambda: \"v\" > 2.0)"
+
+TEST(a_problem_that_only_overtaken_points_show_is_reported_once_and_ended)
+{
+    static const char *const brief = "CRITICAL OK 20 0\nOK CRITICAL 30 10\n";
+    expect_after_wait(WAITED_RULE ".stateChangesOnly()", "", "0", "3 3 0 3 2", brief);
+    expect_after_wait(WAITED_RULE, "3 0", "0", "3 3", brief);
+    expect_after_wait(WAITED_RULE ".stateChangesOnly()", "2", "0", "3", brief);
+    expect_after_wait(WAITED_RULE ".stateChangesOnly()", "", "0", "2 3",
+                      "WARNING OK 20 0\nOK WARNING 30 10\nCRITICAL OK 21 0\nOK CRITICAL 30 9\n");
+    expect_after_wait(WAITED_RULE ".stateChangesOnly()", "2", "2", "3 3",
+                      "CRITICAL WARNING 20 19\nWARNING CRITICAL 30 29\n");
+    /* This outage was reported, and the newer point has ended it. */
+    expect_after_wait(WAITED_RULE ".stateChangesOnly()", "3", "0", "3 2", "");
+}
+
+TEST(a_problem_that_has_waited_stays_open_unless_a_newer_point_shows_its_end)
+{
+    static const char *const open = "CRITICAL OK 20 0\n";
+    expect_after_wait(WAITED_RULE ".stateChangesOnly()", "3 0", "", "3 3", open);
+    expect_after_wait(WAITED_RULE ".stateChangesOnly()", "0", "other=1", "3 3", open);
+    expect_after_wait(WAITED_RULE ".stateChangesOnly().critReset(lambda: \"v\" < 0.0)", "", "0", "3 3", open);
+    expect_after_wait("stream|from()|where(lambda: \"v\" > 0.0)|alert().topic('x').crit(lambda: TRUE)", "", "0", "3",
+                      open);
+    expect_after_wait("stream|from()|alert().topic('x').warn(lambda: \"w\" > 1.0).crit(lambda: \"v\" > 2.0)", "", "w=0",
+                      "3", open);
+}
+
+TEST(a_newer_point_of_another_event_id_does_not_end_a_problem_that_has_waited)
+{
+    struct world w;
+    world_open(&w);
+    struct kap_runner *rig = task(&w, WAITED_RULE ".id('{{ index .Tags \"h\" }}')");
+    feed(rig, "m,h=a", 30, "0");
+    kap_set_points_waited(true);
+    feed(rig, "m,h=b", 20, "3");
+    kap_set_points_waited(false);
+    expect(&w, "CRITICAL OK 20 0\n");
+    kap_runner_free(rig);
+    world_close(&w);
 }
 
 int main(void)
