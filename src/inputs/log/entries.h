@@ -61,6 +61,9 @@ enum kap_log_kind {
     KAP_ENTRY_BOOKMARKS = 10,
     /* One bookmark, which is valid only together with the next entry, which has its points. */
     KAP_ENTRY_NEXT_BOOKMARK = 11,
+    /* The points of the following entry have waited at their server (stream/runtime/waited_points.h). It has the same
+     * time as that entry, and no body. */
+    KAP_ENTRY_WAITED = 12,
     /* Points were left out directly before or after this entry. It has no body. */
     KAP_ENTRY_LEFT_OUT = 16,
 };

@@ -32,6 +32,11 @@ static bool add_points(void *log, int64_t time_ns, const struct kap_line_batch *
     return false;
 }
 
+static void note_wait(void *log, int64_t time_ns)
+{
+    kap_input_log_note_wait(log, time_ns);
+}
+
 static void leave_out(void *log, size_t points)
 {
     kap_input_log_leave_out(log, points);
@@ -69,7 +74,8 @@ static bool read_cursor(void *cursor, int64_t until_ns, struct kap_past_entry *r
         kap_input_log_flush(c->log);
     c->flushed_ns = until_ns;
     const bool is_found = kap_log_cursor_read(c->files, until_ns, &ret->points, &place);
-    ret->at = (struct kap_entry_time){ .position_ns = place.arrived_ns };
+    ret->at = (struct kap_entry_time){ .position_ns = place.arrived_ns,
+                                       .has_waited = place.arrived_ns == place.waited_ns };
     ret->is_read = place.is_read;
     ret->gap_ns = place.gap_ns;
     return is_found;
@@ -83,8 +89,8 @@ static void close_cursor(void *cursor)
 
 void kap_input_log_attach(struct kap_input_log *log, struct kap_engine *engine)
 {
-    const struct kap_engine_log view = { log,         is_accepting, add_points,  leave_out, get_lost_position,
-                                         open_cursor, read_cursor,  close_cursor };
+    const struct kap_engine_log view = { log,         is_accepting, add_points,   leave_out, get_lost_position,
+                                         open_cursor, read_cursor,  close_cursor, note_wait };
     kap_engine_set_log(engine, &view, kap_input_log_stats(log).last_ns);
 }
 

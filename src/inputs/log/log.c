@@ -91,6 +91,8 @@ struct kap_input_log {
     uint64_t waiting_points;
     /* Position of the latest entry that a starting task was promised it can read from the log. */
     int64_t promised_ns;
+    /* The position from kap_input_log_note_wait(). */
+    int64_t waited_ns;
     /* Points were left out since the last ones that were added. */
     bool is_leaving_out;
     /* A write has failed, and no points have been written since. */
@@ -205,6 +207,8 @@ static void put_points(struct kap_input_log *log, int64_t time_ns, const struct 
         log->name_bytes += blocks.names.n;
         if (blocks.names.n)
             put_entry(log, KAP_ENTRY_NAMES, time_ns, kap_logged_compress_names(blocks.names, &compressed), KAP_STR(""));
+        if (log->waited_ns && time_ns == log->waited_ns)
+            put_entry(log, KAP_ENTRY_WAITED, time_ns, KAP_STR(""), KAP_STR(""));
         if (bookmark.n)
             put_entry(log, KAP_ENTRY_NEXT_BOOKMARK, time_ns, bookmark, KAP_STR(""));
         put_entry(log, is_read ? KAP_ENTRY_POINTS : KAP_ENTRY_UNREAD, time_ns, blocks.spans, blocks.points);
@@ -356,6 +360,13 @@ struct kap_str kap_input_log_unfinished_queries(const struct kap_input_log *log)
 
 /* This entry and those of responses have the time of the latest entry, because members compare these times to find who
  * has the newest points. */
+void kap_input_log_note_wait(struct kap_input_log *log, int64_t time_ns)
+{
+    kap_lock(&log->lock);
+    log->waited_ns = time_ns;
+    kap_unlock(&log->lock);
+}
+
 void kap_input_log_note_responses_from(struct kap_input_log *log, int64_t position_ns)
 {
     kap_lock(&log->lock);

@@ -41,6 +41,8 @@ void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct 
 /* Like kap_input_log_add(), for points that a starting task is going to read from the log. Returns false if that task
  * must not rely on the log, because the disk fails or is slow, or because the log's limits are very low. */
 bool kap_input_log_add_buffered(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points);
+/* Records that the points which will be added at this position have waited at their server. */
+void kap_input_log_note_wait(struct kap_input_log *log, int64_t time_ns);
 /* Counts points that the caller did not add because kap_input_log_is_accepting() returned false. */
 void kap_input_log_leave_out(struct kap_input_log *log, size_t points);
 /* Records that the checkpoints of all tasks contain the points so far, as after a clean stop. */

@@ -260,6 +260,8 @@ static bool decode_entry(struct kap_log_cursor *c, const struct kap_entry *e, st
 {
     if (e->kind == KAP_ENTRY_LEFT_OUT)
         c->info.gap_ns = e->time_ns;
+    if (e->kind == KAP_ENTRY_WAITED)
+        c->info.waited_ns = e->time_ns;
     if (e->kind == KAP_ENTRY_NAMES && !kap_logged_read_names(&c->names, e->body))
         note_damage(c);
     if (!is_entry_wanted(&c->query, &c->names, e))

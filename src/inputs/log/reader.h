@@ -58,8 +58,9 @@ struct kap_log_cursor;
 /* Describes the entry that a cursor has read last. */
 struct kap_log_entry_info {
     int64_t arrived_ns;
-    bool is_read;   /* A task was reading the database when the points arrived. */
-    int64_t gap_ns; /* The latest time of arrival so far next to which points are missing, or 0. */
+    bool is_read;      /* A task was reading the database when the points arrived. */
+    int64_t gap_ns;    /* The latest time of arrival so far next to which points are missing, or 0. */
+    int64_t waited_ns; /* The latest time of arrival so far of points that had waited at their server, or 0. */
 };
 
 /* Opens a cursor before the first entry that arrived after `q->after_ns`. `folder` is borrowed until the cursor is

@@ -717,6 +717,8 @@ static void write_to_log(struct kap_input *in, bool is_read)
     if (in->at.position_ns)
         in->at.position_ns = in->logged_ns;
     atomic_store_explicit(&in->db->logged_ns, in->logged_ns, memory_order_relaxed);
+    if (in->is_logged && in->at.has_waited)
+        e->log.note_wait(e->log.ctx, in->logged_ns);
     const bool is_in_log = in->is_logged && e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read || is_buffered,
                                                        is_buffered, in->bookmark);
     if (is_buffered)

@@ -10,6 +10,7 @@
 #include "base/daemon/timeouts.h"
 #include "stream/runtime/point_set.h"
 #include "stream/runtime/lookback.h"
+#include "stream/runtime/waited_points.h"
 
 /* Outputs for the last points before a crash may be lost. A task that did not lag has stored those for points older
  * than this. */
@@ -268,6 +269,7 @@ static void begin_replayed_point(const struct kap_lagging_task *b, const struct 
     s->replay.position_ns = position_ns;
     s->replay.is_entry_time = b->buffered.complete_after_ns && position_ns > b->buffered.complete_after_ns;
     kap_instance_set_recovery(s, choose_phase(b, position_ns), origin->is_overtaken);
+    kap_set_points_waited(origin->entry->at.has_waited);
 }
 
 /* A buffered point is live input. In a cluster the task gets it at the time of its entry, so its timers fire between
@@ -327,7 +329,8 @@ static bool have_same_moment(const struct kap_lagging_task *b, const struct kap_
                              const struct kap_point_origin *later)
 {
     const int64_t first_ns = first->entry->at.position_ns, later_ns = later->entry->at.position_ns;
-    if (first->entry->at.clock_ns || later->entry->at.clock_ns)
+    if (first->entry->at.clock_ns || later->entry->at.clock_ns ||
+        first->entry->at.has_waited != later->entry->at.has_waited)
         return false;
     if (first_ns > b->replay_until_ns)
         return true;

@@ -35,7 +35,7 @@ struct kap_past_selection {
 
 /* An earlier write that is read again. */
 struct kap_past_entry {
-    struct kap_entry_time at; /* The log sets only the position. */
+    struct kap_entry_time at; /* The log sets only the position and `has_waited`. */
     bool is_read;             /* A task was reading the database when the points arrived. */
     struct kap_line_batch points;
     int64_t gap_ns; /* The latest position so far next to which the log lacks points, or 0. */
@@ -60,6 +60,8 @@ struct kap_engine_log {
     void *(*open)(void *ctx, const struct kap_past_selection *selection);
     bool (*read)(void *cursor, int64_t until_ns, struct kap_past_entry *ret);
     void (*close)(void *cursor);
+    /* Precedes `add` for points that have waited (stream/runtime/waited_points.h). It must not wait for the disk. */
+    void (*note_wait)(void *ctx, int64_t time_ns);
 };
 /* Connects the input log. `latest_ns` is the position of its newest entry. Must be called before any input arrives. */
 void kap_engine_set_log(struct kap_engine *e, const struct kap_engine_log *log, int64_t latest_ns);

@@ -8,7 +8,7 @@ import sys
 import time
 import unittest
 
-from cluster import free_ports, soak_only, wait_equal, wait_for, wait_one_view, wait_settled
+from cluster import free_ports, soak_only, wait_delivered, wait_equal, wait_for, wait_one_view, wait_settled, wait_stored
 from problem_scene import Scene
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -183,6 +183,23 @@ class WaitingWrites(unittest.TestCase):
         self.assertEqual([connection.getresponse().status for connection in (first, newer, last)], [204] * 3)
         self.expect({f'plain {host}': ['CRITICAL'] for host in 'abef'}
                     | {f'plain {host}': ['CRITICAL', 'OK'] for host in ('c', 'd', 'healed')})
+
+    def test_the_replay_after_a_crash_keeps_the_newer_level(self):
+        self.start(1)
+        self.write(('down', 1, 0), ('down', 1, 30), ('brief', 0, 30))
+        connection = self.connect()
+        with self.suspend():
+            self.begin_write(connection, ('down', 0, 20), ('brief', 1, 20))
+            time.sleep(3)
+        self.assertEqual(connection.getresponse().status, 204)
+        levels = {'plain down': ['CRITICAL'], 'lasting down': ['CRITICAL'], 'plain brief': ['CRITICAL', 'OK']}
+        self.expect(levels)
+        wait_delivered(self.members)
+        wait_stored(self.members)
+        self.slow.kill()
+        self.slow.start()
+        self.write(('down', 1, 31))
+        self.expect(levels)
 
 
 if __name__ == '__main__':
