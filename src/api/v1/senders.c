@@ -213,11 +213,11 @@ enum kap_status kap_api_submit_ping(const struct kap_api *api, struct kap_reques
         return kap_fail(err, KAP_ENOTFOUND, "there is no heartbeat \"%.*s\": declare it first",
                         KAP_STR_ARG(kap_utf8_cut(name, 200)));
     const struct kap_ping ping = kap_request_read_ping(rq);
-    const int64_t time_ns = kap_clock_wall(api->clock) - kap_request_get_delay_ns(rq);
+    const int64_t waited_ns = kap_request_get_delay_ns(rq), time_ns = kap_clock_wall(api->clock) - waited_ns;
     if (ping.outcome == KAP_PING_STARTED)
         return KAP_OK;
     if (ping.outcome == KAP_PING_FAILED)
-        kap_command_failed_ping(name, time_ns, kap_str(ping.report), &command);
+        kap_command_failed_ping(&(struct kap_failed_ping){ name, kap_str(ping.report), time_ns, waited_ns }, &command);
     else
         kap_command_ping(name, time_ns, &command);
     send_command(api, &command);

@@ -401,18 +401,19 @@ void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_
 }
 
 /* The alert is raised here and not by the next check, because a success may follow before that. */
-void kap_heartbeats_note_failure(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_str report,
-                                 struct kap_effects *effects)
+void kap_heartbeats_note_failure(struct kap_topics *ts, const struct kap_failed_ping *ping, struct kap_effects *effects)
 {
+    const struct kap_str name = ping->name, report = ping->report;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
     const struct kap_state *last = find_state(ts, KAP_STR(KAP_PINGS_TOPIC), name);
     const struct kap_heartbeat_rule *rule = find_rule(ts, name);
-    /* Times are compared only for a ping that has waited. Otherwise a member with a slow clock would lose failures. */
-    const bool has_waited = kap_absence_has_delayed(ts, time_ns);
-    if (has_waited && last && last->time_ns > time_ns)
+    /* Of the member's clock and the leader's, the one counts that makes the ping newer, so that a slow clock loses no
+     * failure. Only a member that was absent may have kept the ping for longer than it says. */
+    const int64_t earliest_ns = kap_absence_has_delayed(ts, ping->time_ns) ? 0 : wall_ns - ping->waited_ns;
+    const int64_t time_ns = KAP_MIN(KAP_MAX(ping->time_ns, earliest_ns), wall_ns);
+    if (time_ns < wall_ns && last && last->time_ns > time_ns && last->time_ns <= wall_ns)
         return;
-    time_ns = has_waited ? KAP_MIN(time_ns, wall_ns) : KAP_MIN(KAP_MAX(time_ns, last ? last->time_ns + 1 : 0), wall_ns);
     set_last_time(name, kap_arena_printf(arena, FAILED "%.*s", KAP_STR_ARG(report)), time_ns, effects);
     if (!rule)
         return;

@@ -72,8 +72,17 @@ struct kap_heartbeat_status {
 bool kap_topics_get_heartbeat(struct kap_topics *ts, struct kap_str name, struct kap_heartbeat_status *ret);
 /* Appends the command that calls kap_heartbeats_note_ping() on the leader. */
 void kap_command_ping(struct kap_str name, int64_t time_ns, struct kap_buf *out);
+
+/* A ping that reports a failure. */
+struct kap_failed_ping {
+    /* The heartbeat, and a text such as "state=fail". */
+    struct kap_str name, report;
+    /* When the ping arrived by the clock of its member, and how long it has waited there, or 0. */
+    int64_t time_ns, waited_ns;
+};
+
 /* Appends the command that calls kap_heartbeats_note_failure() on the leader. */
-void kap_command_failed_ping(struct kap_str name, int64_t time_ns, struct kap_str report, struct kap_buf *out);
+void kap_command_failed_ping(const struct kap_failed_ping *ping, struct kap_buf *out);
 
 /* A successful evaluation of a Prometheus rule that has firing alerts. */
 struct kap_firing_rule {
@@ -95,8 +104,8 @@ bool kap_heartbeats_refute_alert(struct kap_topics *ts, const struct kap_event *
 /* Records a ping that a member has received at `time_ns`, and resolves the heartbeat's alert. This and the remaining
  * functions need the lock. */
 void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_effects *effects);
-/* Records a ping that reports a failure, and raises the heartbeat's alert. `report` is like "state=fail". */
-void kap_heartbeats_note_failure(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_str report,
+/* Records the ping and raises the heartbeat's alert, unless a newer ping has come while this one was waiting. */
+void kap_heartbeats_note_failure(struct kap_topics *ts, const struct kap_failed_ping *ping,
                                  struct kap_effects *effects);
 /* Records a ping for each heartbeat whose `match` accepts an open alert of the rule. It releases the lock for a while.
  */

@@ -759,21 +759,23 @@ static void execute_ping(struct kap_topics *ts, struct kap_reader *r, struct kap
         kap_heartbeats_note_ping(ts, name, time_ns, effects);
 }
 
-void kap_command_failed_ping(struct kap_str name, int64_t time_ns, struct kap_str report, struct kap_buf *out)
+void kap_command_failed_ping(const struct kap_failed_ping *ping, struct kap_buf *out)
 {
     kap_add_u64(out, FAILED_PING);
-    kap_add_str(out, name);
-    add_time(out, time_ns);
-    kap_add_str(out, report);
+    kap_add_str(out, ping->name);
+    add_time(out, ping->time_ns);
+    kap_add_str(out, ping->report);
+    add_time(out, ping->waited_ns);
 }
 
 static void execute_failed_ping(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
-    const struct kap_str name = kap_get_bytes(r, "heartbeat");
-    const int64_t time_ns = get_wall_time(r);
-    const struct kap_str report = kap_get_bytes(r, "report");
-    if (!r->bad && report.n)
-        kap_heartbeats_note_failure(ts, name, time_ns, report, effects);
+    struct kap_failed_ping ping = { .name = kap_get_bytes(r, "heartbeat") };
+    ping.time_ns = get_wall_time(r);
+    ping.report = kap_get_bytes(r, "report");
+    ping.waited_ns = get_wall_time(r);
+    if (!r->bad && ping.report.n)
+        kap_heartbeats_note_failure(ts, &ping, effects);
 }
 
 void kap_command_firing_rule(const struct kap_firing_rule *rule, struct kap_buf *out)

@@ -91,15 +91,34 @@ WORLD_TEST(the_correction_of_a_clock_that_was_ahead_at_the_start_makes_no_heartb
     expect_after(w, 50 * KAP_MINUTE, "log:CRITICAL");
 }
 
-WORLD_TEST(a_failure_alerts_even_by_a_slow_clock_and_only_a_later_success_ends_it)
+static void report_failure(struct world *w, int64_t time_ns, int64_t waited_ns)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_failed_ping(&(struct kap_failed_ping){ KAP_STR("backup"), KAP_STR("state=fail"), time_ns, waited_ns },
+                            &command);
+    execute(w, &command);
+}
+
+WORLD_TEST(a_failure_that_has_waited_alerts_unless_a_success_has_come_meanwhile)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    ping_at(w, w->now_ns);
+    advance(w, 10 * KAP_S);
+    report_failure(w, w->now_ns - 20 * KAP_S, 20 * KAP_S);
+    SENT(w, "");
+    /* This one is newer than the success, although its member's clock is slow. */
+    report_failure(w, w->now_ns - KAP_MINUTE, 5 * KAP_S);
+    SENT(w, "log:CRITICAL");
+}
+
+WORLD_TEST(a_failure_alerts_even_by_a_slow_clock_and_only_a_later_success_ends_it)
+{
     add_handler(w, "log", "");
     declare_heartbeat(w, HOURLY);
     ping_at(w, w->now_ns);
     advance(w, KAP_S);
-    kap_command_failed_ping(KAP_STR("backup"), w->now_ns - KAP_MINUTE, KAP_STR("state=fail"), &command);
-    execute(w, &command);
+    report_failure(w, w->now_ns - KAP_MINUTE, 0);
     SENT(w, "log:CRITICAL");
     STR_EQ(kap_buf_str(&w->message), "The heartbeat backup has reported a failure");
     ping_at(w, w->now_ns - KAP_MINUTE);
@@ -111,12 +130,10 @@ WORLD_TEST(a_failure_alerts_even_by_a_slow_clock_and_only_a_later_success_ends_i
 
 WORLD_TEST(a_step_of_the_clock_keeps_a_reported_failure)
 {
-    KAP_AUTO_BUF struct kap_buf command = { 0 };
     struct kap_heartbeat_status status;
     add_handler(w, "log", "");
     declare_heartbeat(w, HOURLY);
-    kap_command_failed_ping(KAP_STR("backup"), w->now_ns, KAP_STR("state=fail"), &command);
-    execute(w, &command);
+    report_failure(w, w->now_ns, 0);
     SENT(w, "log:CRITICAL");
     step_clock(w, 5 * KAP_HOUR);
     advance(w, KAP_MINUTE);
