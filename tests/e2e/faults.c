@@ -16,6 +16,8 @@ void *curl_slist_append(void *list, const char *header);
 double cbrt(double x);
 void *json_loadb(const char *text, size_t n, size_t flags, void *error);
 int sqlite3_open_v2(const char *path, void *db, int flags, const char *vfs);
+int EVP_EncryptUpdate(void *cipher, unsigned char *out, int *nout, const unsigned char *in, int n);
+void OPENSSL_cleanse(void *p, size_t n);
 void planted_crash(void);
 void planted_hang(void);
 
@@ -101,4 +103,42 @@ int memcmp(const void *a, const void *b, size_t n)
         strcmp(name, thread) == 0)
         planted_crash();
     return next(a, b, n);
+}
+
+/* Stops the thread for good if the file "KAP_FAULTS_ARMED-MOMENT" exists, and deletes the file to report that. */
+static void stop_at(const char *moment)
+{
+    char path[4096];
+    if (!moment || !is_armed())
+        return;
+    snprintf(path, sizeof path, "%s-%s", getenv("KAP_FAULTS_ARMED"), moment);
+    if (unlink(path) == 0)
+        for (;;)
+            pause();
+}
+
+static _Thread_local const char *moment_after_storing;
+
+/* The record of a request with an Idempotency-Key (api/v1/repeated_requests.c), when it is encrypted. It has the time
+ * of arrival, the status or 0, and then the response or the intent, if there is one. */
+int EVP_EncryptUpdate(void *cipher, unsigned char *out, int *nout, const unsigned char *in, int n)
+{
+    enum { STATUS_OFFSET = 9 };
+    char name[16] = "";
+    if (n > STATUS_OFFSET && prctl(PR_GET_NAME, name) == 0 && strncmp(name, "http", strlen("http")) == 0) {
+        if (in[STATUS_OFFSET])
+            stop_at("before-success");
+        else
+            moment_after_storing = n > STATUS_OFFSET + 1 ? "after-intent" : "after-arrival";
+    }
+    return NEXT(EVP_EncryptUpdate)(cipher, out, nout, in, n);
+}
+
+/* That record again, when it has been stored and its copy is wiped. */
+void OPENSSL_cleanse(void *p, size_t n)
+{
+    const char *moment = moment_after_storing;
+    moment_after_storing = NULL;
+    stop_at(moment);
+    NEXT(OPENSSL_cleanse)(p, n);
 }

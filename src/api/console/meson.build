@@ -12,6 +12,7 @@ sources += files(
     'shift_notices.c',
     'alerts/alert_acknowledge.c',
     'alerts/alert_curve.c',
+    'alerts/alert_escalate.c',
     'alerts/alert_events.c',
     'alerts/alert_explain.c',
     'alerts/alert_explain_history.c',

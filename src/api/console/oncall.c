@@ -21,6 +21,7 @@
 #include "oncall/calendars/calendar_source.h"
 #include "oncall/schedule.h"
 #include "oncall/shift_changes.h"
+#include "api/v1/repeated_requests.h"
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
 #include "base/time/duration.h"
@@ -379,8 +380,8 @@ static void test_contacts(void *ctx, struct kap_request *rq)
             kap_handler_unref(h);
             continue;
         }
-        const int64_t time_ns = kap_clock_wall(api->clock);
-        const bool sent = h && kap_handler_send_test_at(api, h, time_ns, &err) == KAP_SENT;
+        const int64_t time_ns = kap_api_get_arrival_ns(api, rq) + (int64_t)i;
+        const bool sent = h && kap_handler_send_test(api, h, time_ns, &err) == KAP_SENT;
         kap_json_object(&j);
         kap_json_member_str(&j, "contact", t.ids[i]);
         kap_json_member_bool(&j, "success", sent);

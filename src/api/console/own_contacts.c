@@ -76,7 +76,8 @@ static void store_change(const struct kap_api *api, struct kap_request *rq, cons
 {
     const struct kap_version_condition unchanged = { KAP_DEFINITION_ON_CALL, own->key, kap_str(own->version.text) };
     struct kap_error err;
-    if (!kap_edit_begin(api, rq, "people", own->id))
+    if ((!wanted && !kap_edit_check_unapplied(api, rq, "people", own->id)) ||
+        !kap_edit_begin(api, rq, "people", own->id))
         return;
     kap_version_set_condition(&unchanged);
     const enum kap_status st = kap_own_contacts_change(api->oncall, own->id, own->definition, index, wanted, &err);

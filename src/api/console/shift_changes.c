@@ -9,12 +9,53 @@
 #include "api/http/idempotency.h"
 #include "api/v1/accounts/access.h"
 #include "api/v1/path_segments.h"
+#include "api/v1/repeated_requests.h"
 #include "api/v1/resource.h"
 #include "base/daemon/author.h"
+#include "base/data/binary.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 
 enum { BODY_BYTES = 8192 };
+
+static void add_texts(struct kap_buf *out, const struct kap_str *texts, size_t n)
+{
+    kap_add_u64(out, n);
+    for (size_t i = 0; i < n; i++)
+        kap_add_str(out, texts[i]);
+}
+
+/* Reads what add_texts() has written, and returns the number of texts. They point into the input. */
+static size_t get_texts(struct kap_reader *r, struct kap_str *ret, size_t max)
+{
+    const uint64_t n = kap_get_u64(r, "count");
+    if (n > max)
+        kap_reader_fail(r, "count");
+    for (size_t i = 0; i < n && !r->bad; i++)
+        ret[i] = kap_get_bytes(r, "text");
+    return r->bad ? 0 : (size_t)n;
+}
+
+/* Records a stored change as the request's intent, before its people are told. A repetition could not describe it
+ * again, because the shifts are no longer what they were. */
+static void record_change(const struct kap_request *rq, const struct kap_shift_change *change)
+{
+    KAP_AUTO_BUF struct kap_buf intent = { 0 };
+    add_texts(&intent, change->ids, change->nids);
+    add_texts(&intent, change->people, change->npeople);
+    kap_add_str(&intent, change->text);
+    kap_api_record_intent(rq, kap_buf_str(&intent));
+}
+
+/* Returns whether an earlier attempt has stored the change, so that it only remains to tell its people. */
+static bool find_earlier_change(const struct kap_request *rq, struct kap_shift_change *ret)
+{
+    struct kap_reader r = { .in = kap_api_get_earlier_intent(rq) };
+    ret->nids = get_texts(&r, ret->ids, KAP_COUNT(ret->ids));
+    ret->npeople = get_texts(&r, ret->people, KAP_COUNT(ret->people));
+    ret->text = kap_get_bytes(&r, "text");
+    return !r.bad;
+}
 
 /* Tells the people of the change, and writes the key "told". The text names the user only if that name is an ID, which
  * cannot be markup or a mention. */
@@ -22,6 +63,7 @@ static void tell_people(const struct kap_api *api, struct kap_request *rq, const
                         struct kap_json *j)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
+    record_change(rq, change);
     kap_buf_add(&text, change->text);
     if (kap_id_valid(kap_request_user(rq)))
         kap_buf_addf(&text, ", set by %.*s", KAP_STR_ARG(kap_request_user(rq)));
@@ -30,7 +72,9 @@ static void tell_people(const struct kap_api *api, struct kap_request *rq, const
         kap_json_object(j);
         kap_json_member_str(j, "person", change->people[i]);
         kap_json_member_str(j, "contact",
-                            kap_notices_tell_person(api, change->people[i], kap_buf_str(&text), kap_request_arena(rq)));
+                            kap_notices_tell_person(api, change->people[i], kap_buf_str(&text),
+                                                    kap_api_get_arrival_ns(api, rq) + (int64_t)i,
+                                                    kap_request_arena(rq)));
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -81,7 +125,8 @@ static void change_shifts(void *ctx, struct kap_request *rq)
     if (!body)
         return;
     (void)kap_request_derive_id(rq, id);
-    if (kap_oncall_change_shifts(api->oncall, kap_json_get_str(body, "schedule"), kap_json_get_str(body, "by"), id,
+    if (find_earlier_change(rq, &change) ||
+        kap_oncall_change_shifts(api->oncall, kap_json_get_str(body, "schedule"), kap_json_get_str(body, "by"), id,
                                  json_object_get(body, "overrides"), kap_request_arena(rq), &change, &err) == KAP_OK)
         reply_change(api, rq, &change, json_is_true(json_object_get(body, "tell")));
     else
@@ -97,7 +142,8 @@ static void cover_absence(void *ctx, struct kap_request *rq)
     struct kap_error err;
     if (!body)
         return;
-    if (kap_oncall_cover_absence(api->oncall, kap_json_get_str(body, "absence"), kap_json_get_str(body, "person"),
+    if (find_earlier_change(rq, &change) ||
+        kap_oncall_cover_absence(api->oncall, kap_json_get_str(body, "absence"), kap_json_get_str(body, "person"),
                                  kap_json_get_str(body, "by"), kap_request_arena(rq), &change, &err) == KAP_OK)
         reply_change(api, rq, &change, json_is_true(json_object_get(body, "tell")));
     else
@@ -113,8 +159,8 @@ static void end_override(void *ctx, struct kap_request *rq)
     bool tells = false;
     if (!kap_query_word(rq, "tell", "false", "true", &tells))
         return;
-    if (kap_oncall_end_override(api->oncall, kap_path_cut_segment(rq, &raw, NULL), kap_request_arena(rq), &change,
-                                &err) != KAP_OK)
+    if (!find_earlier_change(rq, &change) && kap_oncall_end_override(api->oncall, kap_path_cut_segment(rq, &raw, NULL),
+                                                                     kap_request_arena(rq), &change, &err) != KAP_OK)
         kap_reply_failure(rq, err.status, &err);
     else if (tells)
         reply_change(api, rq, &change, true);

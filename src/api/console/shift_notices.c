@@ -40,7 +40,7 @@ static void note_contact(void *ctx, struct kap_str contact)
 
 /* Contacts with a `match` come last, because people use it to keep a loud contact for severe alerts. */
 struct kap_str kap_notices_tell_person(const struct kap_api *api, struct kap_str person, struct kap_str text,
-                                       struct kap_arena *arena)
+                                       int64_t time_ns, struct kap_arena *arena)
 {
     struct contact_ids ids = { .arena = arena };
     size_t attempts = 0;
@@ -51,7 +51,7 @@ struct kap_str kap_notices_tell_person(const struct kap_api *api, struct kap_str
         struct kap_error err;
         const bool is_tried = h && (h->match != NULL) == (i >= ids.n) && kap_oncall_takes_notices(h) &&
                               kap_handler_is_in_hours(h, kap_clock_wall(api->clock));
-        const bool is_sent = is_tried && kap_handler_send_notice(api, h, text, &err) == KAP_SENT;
+        const bool is_sent = is_tried && kap_handler_send_notice(api, h, text, time_ns, &err) == KAP_SENT;
         kap_handler_unref(h);
         if (is_sent)
             return id;
@@ -94,9 +94,10 @@ static bool send_notices(void *ctx, struct kap_shared_call_result *ret)
     struct kap_handler *h = kap_oncall_find_announcing_handler(a->api->oncall, start->handler);
     struct kap_error err;
     for (size_t i = 0; i < start->npeople; i++)
-        if (kap_notices_tell_person(a->api, start->people[i], start->text, arena).n == 0)
+        if (kap_notices_tell_person(a->api, start->people[i], start->text, kap_clock_wall(a->api->clock), arena).n == 0)
             log_failure(start, start->people[i], "no contact has accepted the message");
-    if (start->handler.n && (!h || kap_handler_send_notice(a->api, h, start->text, &err) != KAP_SENT))
+    if (start->handler.n &&
+        (!h || kap_handler_send_notice(a->api, h, start->text, kap_clock_wall(a->api->clock), &err) != KAP_SENT))
         log_failure(start, start->handler, h ? err.msg : "there is no such handler that sends messages");
     kap_handler_unref(h);
     return true;

@@ -11,9 +11,10 @@ struct kap_shared_calls;
 struct kap_shift_announcer;
 
 /* Sends the text to the first contact of the person that accepts it and is within its hours. Returns that contact's ID
- * in the arena, or "" if there is none. It blocks while it sends. */
+ * in the arena, or "" if there is none. It blocks while it sends. `time_ns` identifies the message
+ * (handlers/handler_test.h). */
 struct kap_str kap_notices_tell_person(const struct kap_api *api, struct kap_str person, struct kap_str text,
-                                       struct kap_arena *arena);
+                                       int64_t time_ns, struct kap_arena *arena);
 
 /* Starts the announcer on a background timer. Both arguments are borrowed until it is freed. */
 struct kap_shift_announcer *kap_shift_announcer_new(const struct kap_api *api, struct kap_shared_calls *shared_calls);

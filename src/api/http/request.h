@@ -45,6 +45,8 @@ struct kap_request {
     int64_t start_wall, start_mono;
     /* How long before this request its first attempt arrived, or 0 unless kap_request_is_retry() holds. */
     int64_t retried_after_ns;
+    /* Set while the route runs, if the request's Idempotency-Key is recorded (api/v1/repeated_requests.h). */
+    const struct kap_attempt *attempt;
     /* The handler has not run, because an earlier attempt has succeeded (api/v1/repeated_requests.h). */
     bool is_replayed;
     struct kap_str user;

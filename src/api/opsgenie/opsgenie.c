@@ -9,6 +9,7 @@
 #include "alerts/state/lifecycle/posted.h"
 #include "api/opsgenie/opsgenie_alert.h"
 #include "api/console/alerts/alert_acknowledge.h"
+#include "api/v1/repeated_requests.h"
 #include "api/v1/resource.h"
 #include "api/v1/senders.h"
 #include "base/daemon/problems.h"
@@ -193,7 +194,7 @@ static enum kap_status submit_alert(struct call *call, struct kap_opsgenie_alert
     struct kap_open_ended_alert *alert = &request->alert;
     const struct topics topics = choose_topics(call, request);
     const struct kap_str token = kap_request_get_login(call->rq)->token;
-    alert->time_ns = alert->since_ns = kap_clock_wall(call->api->clock) - kap_request_get_delay_ns(call->rq);
+    alert->time_ns = alert->since_ns = kap_api_get_arrival_ns(call->api, call->rq);
     call->key = alert->key;
     if (alert->key.n == 0)
         alert->key = kap_str(call->id);
@@ -272,8 +273,8 @@ static enum kap_status unacknowledge_alert(struct call *call, struct kap_str id)
 static enum kap_status close_alert(struct call *call, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
-    const int64_t waited_ns = kap_request_get_delay_ns(call->rq);
-    kap_command_close(&(struct kap_close){ id, kap_clock_wall(call->api->clock) - waited_ns, waited_ns > 0 }, &command);
+    const bool has_waited = kap_request_get_delay_ns(call->rq) > 0;
+    kap_command_close(&(struct kap_close){ id, kap_api_get_arrival_ns(call->api, call->rq), has_waited }, &command);
     kap_alerts_send_command(call->api->alerts, kap_buf_str(&command));
     return kap_api_await_submitted(call->api, &call->err);
 }

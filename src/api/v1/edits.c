@@ -4,6 +4,7 @@
 
 #include "api/v1/forwarding/merged_list.h"
 #include "api/v1/path_segments.h"
+#include "api/v1/repeated_requests.h"
 #include "api/v1/resource.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -58,6 +59,23 @@ bool kap_edit_begin(const struct kap_api *api, struct kap_request *rq, const cha
 void kap_edit_end(void)
 {
     kap_version_set_condition(NULL);
+}
+
+bool kap_edit_check_unapplied(const struct kap_api *api, struct kap_request *rq, const char *folder, struct kap_str id)
+{
+    const struct kap_tracked_folder *tracked = kap_tracked_folder_find(kap_str(folder));
+    assert(tracked);
+    const struct kap_definition_version version = kap_definitions_get_version(
+        kap_topic_handlers_get_registry(api->handlers), tracked->kind, make_key(rq, tracked, id));
+    const struct kap_str earlier = kap_api_get_earlier_intent(rq);
+    if (earlier.n && !kap_str_is(earlier, version.text)) {
+        kap_reply_error(rq, 422,
+                        "%.*s has changed since the first attempt at this request, which may have been carried out",
+                        KAP_STR_ARG(id));
+        return false;
+    }
+    kap_api_record_intent(rq, kap_str(version.text));
+    return true;
 }
 
 /* Returns the tracked folder with this name. Responds with `status` and returns NULL if there is none. */

@@ -15,5 +15,9 @@ extern const struct kap_route kap_routes_edits[];
  * still fail with KAP_ESTATE. */
 bool kap_edit_begin(const struct kap_api *api, struct kap_request *rq, const char *folder, struct kap_str id);
 void kap_edit_end(void);
+/* Precedes a change that has another result if it is applied twice, such as the removal of a list's first element. The
+ * definition's version is the request's intent (api/v1/repeated_requests.h). Responds with 422 and returns false if an
+ * earlier attempt has found another version. */
+bool kap_edit_check_unapplied(const struct kap_api *api, struct kap_request *rq, const char *folder, struct kap_str id);
 
 #endif

@@ -2,7 +2,6 @@
 #include "api/v1/repeated_requests.h"
 
 #include "api/http/request.h"
-#include "api/v1/api.h"
 #include "base/data/binary.h"
 #include "base/encoding/base64.h"
 #include "base/memory/mem.h"
@@ -20,24 +19,27 @@
 
 enum { KEPT_BODY_BYTES = 16 << 10 };
 
-/* One attempt at a request. It is on the stack of the thread that runs it. */
-struct attempt {
-    const struct kap_api *api;
-    struct kap_request *rq;
-    /* The ID of the request's record, and the key that encrypts it. */
-    const char *id;
-    struct kap_seal seal;
-    struct attempt *next_running;
-};
-
 /* The content of a record. */
 struct record {
     /* When the first attempt arrived, by the wall clock. */
     int64_t arrived_ns;
     /* The status of the successful response, or 0 if there has been none. */
     int status;
-    bool has_response;
+    /* The body is that of the response. While the status is 0, it is the route's intent. */
+    bool has_body;
     struct kap_str content_type, body;
+};
+
+/* One attempt at a request. It is on the stack of the thread that runs it. */
+struct kap_attempt {
+    const struct kap_api *api;
+    struct kap_request *rq;
+    /* The ID of the request's record, and the key that encrypts it. */
+    const char *id;
+    struct kap_seal seal;
+    /* The record as this attempt has found it, or as it has first stored it. */
+    struct record record;
+    struct kap_attempt *next_running;
 };
 
 /* --- Which requests are recorded --- */
@@ -92,12 +94,12 @@ static struct kap_seal derive_seal(const struct kap_request *rq, const char *key
     return seal;
 }
 
-static void store_record(const struct attempt *a, const struct record *r)
+static void store_record(const struct kap_attempt *a, const struct record *r)
 {
     KAP_AUTO_BUF struct kap_buf plain = { 0 }, sealed = { 0 }, text = { 0 };
     kap_add_i64(&plain, r->arrived_ns);
     kap_add_u64(&plain, (uint64_t)r->status);
-    if (r->has_response) {
+    if (r->has_body) {
         kap_add_str(&plain, r->content_type);
         kap_add_str(&plain, r->body);
     }
@@ -107,7 +109,7 @@ static void store_record(const struct attempt *a, const struct record *r)
 }
 
 /* Decrypts a record into the request's arena. Returns false if it is the record of another request. */
-static bool open_record(const struct attempt *a, struct kap_str text, struct record *ret)
+static bool open_record(const struct kap_attempt *a, struct kap_str text, struct record *ret)
 {
     KAP_AUTO_BUF struct kap_buf sealed = { 0 }, scratch = { 0 };
     struct kap_reader r = { 0 };
@@ -117,8 +119,8 @@ static bool open_record(const struct attempt *a, struct kap_str text, struct rec
         return false;
     ret->arrived_ns = kap_get_i64(&r, "arrival");
     ret->status = (int)kap_get_u64(&r, "status");
-    ret->has_response = r.in.n > 0;
-    if (ret->has_response) {
+    ret->has_body = r.in.n > 0;
+    if (ret->has_body) {
         ret->content_type = kap_get_str(&r, a->rq->arena, "type");
         ret->body = kap_get_str(&r, a->rq->arena, "body");
     }
@@ -127,7 +129,7 @@ static bool open_record(const struct attempt *a, struct kap_str text, struct rec
 
 /* Appends the text of the request's record, and returns whether there is one. A client that has given up on a suspended
  * member has probably repeated its request at another, whose record takes a moment to arrive here. */
-static bool find_record(const struct attempt *a, struct kap_buf *out)
+static bool find_record(const struct kap_attempt *a, struct kap_buf *out)
 {
     const bool is_abandoned = kap_request_get_delay_ns(a->rq) && kap_request_client_left(a->rq) && a->api->cluster &&
                               kap_cluster_is_initialized(a->api->cluster);
@@ -143,18 +145,18 @@ static bool find_record(const struct attempt *a, struct kap_buf *out)
 
 static kap_mutex running_lock = KAP_MUTEX("v1/repeated_requests");
 KAP_STATIC_COND(attempt_ended);
-static struct attempt *running; /* `running_lock` protects the list. */
+static struct kap_attempt *running; /* `running_lock` protects the list. */
 
 static bool is_running(const char *id)
 {
-    for (const struct attempt *a = running; a; a = a->next_running)
+    for (const struct kap_attempt *a = running; a; a = a->next_running)
         if (strcmp(a->id, id) == 0)
             return true;
     return false;
 }
 
 /* Waits until no other attempt with the same key runs here, and lists this one. */
-static void begin_attempt(struct attempt *a)
+static void begin_attempt(struct kap_attempt *a)
 {
     kap_lock(&running_lock);
     while (is_running(a->id))
@@ -164,10 +166,10 @@ static void begin_attempt(struct attempt *a)
     kap_unlock(&running_lock);
 }
 
-static void end_attempt(const struct attempt *a)
+static void end_attempt(const struct kap_attempt *a)
 {
     kap_lock(&running_lock);
-    struct attempt **link = &running;
+    struct kap_attempt **link = &running;
     while (*link != a)
         link = &(*link)->next_running;
     *link = a->next_running;
@@ -177,22 +179,24 @@ static void end_attempt(const struct attempt *a)
 
 /* --- Running a request --- */
 
-static void run_and_record(const struct attempt *a, int64_t arrived_ns)
+static void run_and_record(const struct kap_attempt *a)
 {
     struct kap_request *rq = a->rq;
+    rq->attempt = a;
     rq->route->fn(rq->route_ctx, rq);
+    rq->attempt = NULL;
     if (rq->status / 100 != 2)
         return;
     const bool keeps_response = !(rq->route->flags & KAP_ROUTE_SHOWS_SECRET) && !rq->has_stream &&
                                 rq->out.n <= KEPT_BODY_BYTES;
-    store_record(a, &(struct record){ arrived_ns, rq->status, keeps_response, kap_str(rq->content_type),
+    store_record(a, &(struct record){ a->record.arrived_ns, rq->status, keeps_response, kap_str(rq->content_type),
                                       kap_buf_str(&rq->out) });
 }
 
 static void replay_response(struct kap_request *rq, const struct record *r)
 {
     rq->is_replayed = true;
-    if (!r->has_response) {
+    if (!r->has_body) {
         kap_reply_error(rq, 422, "the request has been carried out already, and %s",
                         rq->route->flags & KAP_ROUTE_SHOWS_SECRET
                             ? "its secret is shown only once: replace that if you lack it"
@@ -203,22 +207,22 @@ static void replay_response(struct kap_request *rq, const struct record *r)
     kap_reply_body(rq, r->status, r->content_type.n ? r->content_type.p : NULL);
 }
 
-static void run_attempt(const struct attempt *a)
+static void run_attempt(struct kap_attempt *a)
 {
     struct kap_request *rq = a->rq;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    struct record r = { 0 };
+    struct record *r = &a->record;
     if (!find_record(a, &text)) {
-        r.arrived_ns = kap_clock_wall(a->api->clock) - KAP_MAX(kap_request_get_delay_ns(rq), kap_request_age_ns(rq));
-        store_record(a, &r);
-        run_and_record(a, r.arrived_ns);
-    } else if (!open_record(a, kap_buf_str(&text), &r)) {
+        r->arrived_ns = kap_clock_wall(a->api->clock) - KAP_MAX(kap_request_get_delay_ns(rq), kap_request_age_ns(rq));
+        store_record(a, r);
+        run_and_record(a);
+    } else if (!open_record(a, kap_buf_str(&text), r)) {
         kap_reply_error(rq, 422, "this Idempotency-Key has been used for another request, so nothing was changed now");
-    } else if (r.status) {
-        replay_response(rq, &r);
+    } else if (r->status) {
+        replay_response(rq, r);
     } else {
-        rq->retried_after_ns = KAP_MAX(kap_clock_wall(a->api->clock) - kap_request_age_ns(rq) - r.arrived_ns, 1);
-        run_and_record(a, r.arrived_ns);
+        rq->retried_after_ns = KAP_MAX(kap_clock_wall(a->api->clock) - kap_request_age_ns(rq) - r->arrived_ns, 1);
+        run_and_record(a);
     }
 }
 
@@ -231,9 +235,28 @@ void kap_api_run_request_once(void *api, struct kap_request *rq)
         return;
     }
     KAP_AUTO_FREE char *id = make_record_id(rq, key);
-    struct attempt a = { context, rq, id, derive_seal(rq, key) };
+    struct kap_attempt a = { context, rq, id, derive_seal(rq, key) };
     begin_attempt(&a);
     run_attempt(&a);
     end_attempt(&a);
     kap_seal_done(&a.seal);
+}
+
+/* --- What all attempts share --- */
+
+int64_t kap_api_get_arrival_ns(const struct kap_api *api, const struct kap_request *rq)
+{
+    return rq->attempt ? rq->attempt->record.arrived_ns : kap_clock_wall(api->clock) - kap_request_get_delay_ns(rq);
+}
+
+void kap_api_record_intent(const struct kap_request *rq, struct kap_str intent)
+{
+    const struct kap_attempt *a = rq->attempt;
+    if (a && !kap_str_eq(intent, kap_api_get_earlier_intent(rq)))
+        store_record(a, &(struct record){ a->record.arrived_ns, 0, true, KAP_STR(""), intent });
+}
+
+struct kap_str kap_api_get_earlier_intent(const struct kap_request *rq)
+{
+    return rq->attempt && rq->attempt->record.has_body ? rq->attempt->record.body : KAP_STR("");
 }

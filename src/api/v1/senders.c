@@ -6,6 +6,7 @@
 #include "alerts/state/topics/routing.h"
 #include "api/v1/ping_outcome.h"
 #include "api/v1/posted_limits.h"
+#include "api/v1/repeated_requests.h"
 #include "api/v1/resource.h"
 #include "base/daemon/problems.h"
 #include "base/encoding/json_member.h"
@@ -34,8 +35,7 @@ enum kap_status kap_api_check_senders_ready(const struct kap_api *api, struct ka
 bool kap_api_request_precedes(const struct kap_api *api, const struct kap_request *rq,
                               const struct kap_alert_timestamps *timestamps)
 {
-    const int64_t waited_ns = kap_request_get_delay_ns(rq), now_ns = kap_clock_wall(api->clock);
-    return waited_ns && kap_alert_timestamps_latest(timestamps) > now_ns - waited_ns;
+    return kap_request_get_delay_ns(rq) && kap_alert_timestamps_latest(timestamps) > kap_api_get_arrival_ns(api, rq);
 }
 
 enum kap_status kap_api_check_no_pause(const struct kap_api *api, const struct kap_request *rq, struct kap_error *err)
@@ -213,7 +213,7 @@ enum kap_status kap_api_submit_ping(const struct kap_api *api, struct kap_reques
         return kap_fail(err, KAP_ENOTFOUND, "there is no heartbeat \"%.*s\": declare it first",
                         KAP_STR_ARG(kap_utf8_cut(name, 200)));
     const struct kap_ping ping = kap_request_read_ping(rq);
-    const int64_t time_ns = kap_clock_wall(api->clock) - kap_request_get_delay_ns(rq);
+    const int64_t time_ns = kap_api_get_arrival_ns(api, rq);
     if (ping.outcome == KAP_PING_STARTED)
         return KAP_OK;
     if (ping.outcome == KAP_PING_FAILED)

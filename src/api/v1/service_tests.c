@@ -5,6 +5,7 @@
  * from the body. For a kind of handler, the test sends a made-up alert event, and the `tests` table of its type maps
  * each test option to a part of that event or to an option of the handler. Names and error texts follow Kapacitor
  * 1.5.7. */
+#include "api/v1/repeated_requests.h"
 #include "api/v1/resource.h"
 
 #include "alerts/notify/dispatcher/http_send.h"
@@ -269,7 +270,8 @@ static enum kap_status apply_test_options(const struct kap_handler_type *type, j
     return KAP_OK;
 }
 
-/* Fills `ev` as a critical test event, and makes one attempt to send it with a handler that has these options. */
+/* Fills `ev`, which has its time, as a critical test event, and makes one attempt to send it with a handler that has
+ * these options. */
 static enum kap_status send_test_event(const struct kap_api *api, const struct kap_handler_type *type, json_t *options,
                                        struct kap_event *ev, struct kap_error *err)
 {
@@ -281,7 +283,6 @@ static enum kap_status send_test_event(const struct kap_api *api, const struct k
     ev->task = ev->node = ev->run = ev->group = ev->category = ev->message = ev->details = KAP_STR("");
     ev->id = KAP_STR("testID");
     ev->level = KAP_LEVEL_CRITICAL;
-    ev->time_ns = kap_clock_wall(api->clock);
     KAP_TRY(apply_test_options(type, options, ev, err));
     KAP_TRY(kap_handler_options_read(type, options, filled, ev->arena, err));
     kap_topics_get_env(api->topics, type, &env);
@@ -291,9 +292,10 @@ static enum kap_status send_test_event(const struct kap_api *api, const struct k
 }
 
 static enum kap_status test_handler(const struct kap_api *api, const struct kap_handler_type *type, json_t *options,
-                                    struct kap_error *err)
+                                    int64_t time_ns, struct kap_error *err)
 {
     struct kap_event *ev = kap_event_new();
+    ev->time_ns = time_ns;
     const enum kap_status st = send_test_event(api, type, options, ev, err);
     kap_event_unref(ev);
     return st;
@@ -312,13 +314,14 @@ static enum kap_status test_influxdb(const struct kap_api *api, const json_t *op
 
 /* Tests the service `name`. A service that is neither InfluxDB, a handler nor Docker Swarm is a discovery service of
  * the scrapers. The test of "scraper" itself always succeeds. */
-static enum kap_status test_service(const struct kap_api *api, const char *name, json_t *options, struct kap_error *err)
+static enum kap_status test_service(const struct kap_api *api, const char *name, json_t *options, int64_t time_ns,
+                                    struct kap_error *err)
 {
     const struct kap_handler_type *type = find_handler_type(api, name);
     if (strcmp(name, "influxdb") == 0)
         return test_influxdb(api, options, err);
     if (type)
-        return test_handler(api, type, options, err);
+        return test_handler(api, type, options, time_ns, err);
     const char *id = json_string_value(json_object_get(options, "id"));
     const struct kap_config *config = kap_overrides_config(api->overrides);
     if (strcmp(name, kap_swarm_section.name) == 0)
@@ -501,7 +504,7 @@ static void run_service_test(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 400, "failed to decode JSON body:%s", problem.p);
         return;
     }
-    const enum kap_status st = test_service(ctx, name, options, &err);
+    const enum kap_status st = test_service(ctx, name, options, kap_api_get_arrival_ns(ctx, rq), &err);
     json_decref(options);
     kap_reply_json(rq, &j);
     kap_json_object(&j);

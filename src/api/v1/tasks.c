@@ -3,6 +3,7 @@
  *
  * This file only reads the parameters of requests, and forwards a request to another member of the cluster if the task
  * runs there. tasks/task.h parses the bodies, does the work, and writes the JSON of the responses. */
+#include "api/http/idempotency.h"
 #include "api/v1/cluster/cluster_activity.h"
 #include "api/v1/accounts/access.h"
 #include "api/v1/forwarding/proxy.h"
@@ -195,13 +196,34 @@ static struct kap_task_author get_author(const struct kap_api *api, const struct
                                                                                          : program };
 }
 
+/* Returns the body of a request for a new task or template. If the request has a key and the body no ID, that is a copy
+ * with the derived ID, which lasts as long as the request. */
+static struct kap_str get_body_with_id(struct kap_request *rq)
+{
+    static const char *const names[] = { "id" };
+    const struct kap_str body = kap_request_body(rq);
+    kap_uuid id;
+    if (!kap_request_derive_id(rq, id))
+        return body;
+    json_auto_t *json = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, NULL);
+    if (!json_is_object(json))
+        return body;
+    kap_json_name_members(json, names, KAP_COUNT(names));
+    const json_t *given = json_object_get(json, "id");
+    if (given && !json_is_null(given) && !(json_is_string(given) && json_string_length(given) == 0))
+        return body;
+    json_object_set_new(json, "id", json_string(id));
+    KAP_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT);
+    return text ? kap_arena_str(kap_request_arena(rq), kap_str(text)) : body;
+}
+
 static void create_task(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct kap_task_author author = get_author(ctx, rq);
     struct kap_error err;
     send_change_result(api, rq,
-                       kap_task_create_by(api->tasks, &author, kap_request_body(rq), kap_request_out(rq), &err), &err);
+                       kap_task_create_by(api->tasks, &author, get_body_with_id(rq), kap_request_out(rq), &err), &err);
     hide_from_reader(rq, NULL, false);
 }
 
@@ -376,7 +398,7 @@ static void create_template(void *ctx, struct kap_request *rq)
     struct kap_error err;
     send_result(
         rq,
-        kap_template_create(api->tasks, kap_request_body(rq), kap_api_get_access(api, rq), kap_request_out(rq), &err),
+        kap_template_create(api->tasks, get_body_with_id(rq), kap_api_get_access(api, rq), kap_request_out(rq), &err),
         &err);
 }
 

@@ -146,7 +146,9 @@ static void edit_handler(const struct kap_api *api, struct kap_request *rq, cons
                          void (*change)(const struct kap_api *api, struct kap_request *rq, const struct target *t))
 {
     KAP_AUTO_FREE char *key = kap_asprintf("%.*s/%.*s", KAP_STR_ARG(t->topic), KAP_STR_ARG(t->id));
-    if (!kap_edit_begin(api, rq, "handlers", kap_str(key)))
+    const bool is_relative = strcmp(kap_request_method(rq), "PATCH") == 0;
+    if ((is_relative && !kap_edit_check_unapplied(api, rq, "handlers", kap_str(key))) ||
+        !kap_edit_begin(api, rq, "handlers", kap_str(key)))
         return;
     change(api, rq, t);
     kap_edit_end();

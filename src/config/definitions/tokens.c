@@ -63,7 +63,8 @@ static struct kap_token read_token(const json_t *json, struct kap_arena *arena)
                            .is_sso = json_is_true(json_object_get(json, "sso")),
                            .created_ns = kap_json_get_int(json, "created"),
                            .expires_ns = kap_json_get_int(json, "expires"),
-                           .maker = KAP_STR("") };
+                           .maker = KAP_STR(""),
+                           .requested_ns = kap_json_get_int(json, "requested") };
     if (json_is_true(json_object_get(json, "site")) && kap_token_only_sends(&t.user))
         kap_token_assign_to_site(&t);
     return t;
@@ -84,6 +85,7 @@ static void encode_token(const struct kap_token *t, struct kap_buf *out)
     kap_json_member_bool(&j, "sso", t->is_sso);
     kap_json_member_i64(&j, "created", t->created_ns);
     kap_json_member_i64(&j, "expires", t->expires_ns);
+    kap_json_member_i64(&j, "requested", t->requested_ns);
     kap_json_object_end(&j);
     kap_json_object_end(&j);
 }
@@ -290,9 +292,16 @@ static enum kap_status store_secret(struct kap_users *u, const struct kap_token 
     return KAP_OK;
 }
 
+/* Returns whether an earlier attempt at the request for `t` has made the secret `other`. */
+static bool is_of_earlier_attempt(const struct kap_token *other, const struct kap_token *t)
+{
+    return t->requested_ns && other->requested_ns == t->requested_ns && kap_str_eq(other->name, t->name) &&
+           other->is_sso == t->is_sso && kap_str_eq(get_person(other), get_person(t));
+}
+
 /* Prepares for the new token `t`: checks that its name is free and the limit not reached, and deletes the expired
- * tokens of its user or maker. An expired token of another maker can still be extended, unless `t` takes its name. The
- * caller holds `change_lock`. */
+ * tokens of its user or maker, and that of an earlier attempt. An expired token of another maker can still be extended,
+ * unless `t` takes its name. The caller holds `change_lock`. */
 static enum kap_status prepare_new_token(struct kap_users *u, const struct kap_token *t, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -306,10 +315,11 @@ static enum kap_status prepare_new_token(struct kap_users *u, const struct kap_t
         const bool has_same_user = is_of_site ? kap_token_is_of_site(other)
                                               : has_same_person && !kap_token_is_of_site(other);
         const bool has_name = (has_same_person || has_same_user) && kap_str_eq(other->name, t->name);
-        if (other->expires_ns > t->created_ns && has_name)
+        const bool stays = other->expires_ns > t->created_ns && !is_of_earlier_attempt(other, t);
+        if (stays && has_name)
             return kap_fail(err, KAP_EEXIST, "%s already has a token \"%s\"",
                             kap_token_is_of_site(other) ? "the site" : other->user.name.p, other->name.p);
-        if (other->expires_ns > t->created_ns)
+        if (stays)
             nvalid += has_same_user;
         else if (has_same_person || has_name)
             KAP_TRY(drop_secret(u, s.ids[i], arena, err));
@@ -378,7 +388,9 @@ enum kap_status kap_tokens_rotate(struct kap_users *u, const struct kap_token *t
     if (st == KAP_OK)
         st = store_secret(u, token, ret, err);
     for (size_t i = 0; i < s.n && st == KAP_OK; i++)
-        st = end_secret(u, &s.tokens[i], s.ids[i], now_ns, now_ns + overlap_ns, err);
+        st = is_of_earlier_attempt(&s.tokens[i], token)
+                 ? drop_secret(u, s.ids[i], arena, err)
+                 : end_secret(u, &s.tokens[i], s.ids[i], now_ns, now_ns + overlap_ns, err);
     kap_unlock(&u->change_lock);
     return st;
 }

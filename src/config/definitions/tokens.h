@@ -42,6 +42,9 @@ struct kap_token {
     int64_t replaced_ns;
     /* The time of the latest request with the token that this member has received since its start, or 0. */
     int64_t last_used_ns;
+    /* The arrival time of the request that has made this secret, or 0. A repetition of the request has the same time.
+     * It revokes this secret, whose response has not reached anybody. */
+    int64_t requested_ns;
 };
 
 /* Returns whether a token with these rights is one of the site. */
@@ -78,8 +81,8 @@ size_t kap_tokens_list(struct kap_users *u, const struct kap_token_filter *filte
 /* Moves the expiry of a listed token to `token->expires_ns`, in whole seconds, even if it has expired. Its secret stays
  * the same. Returns KAP_ENOTFOUND if the token has been revoked. */
 enum kap_status kap_tokens_extend(struct kap_users *u, const struct kap_token *token, struct kap_error *err);
-/* Gives a listed token a new secret, which it appends to `ret`. Its earlier secrets end after `overlap_ns` at the
- * latest. Returns KAP_ENOTFOUND if the token has been revoked. */
+/* Gives a listed token a new secret with `token->requested_ns`, and appends it to `ret`. Its earlier secrets end after
+ * `overlap_ns` at the latest. Returns KAP_ENOTFOUND if the token has been revoked. */
 enum kap_status kap_tokens_rotate(struct kap_users *u, const struct kap_token *token, int64_t now_ns,
                                   int64_t overlap_ns, struct kap_buf *ret, struct kap_error *err);
 /* Deletes a listed token with all its secrets. Returns KAP_ENOTFOUND if it has been revoked. */

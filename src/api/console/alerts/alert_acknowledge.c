@@ -15,9 +15,11 @@
 #include "alerts/silences/withdrawals.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/listing/term_reader.h"
+#include "api/console/alerts/alert_escalate.h"
 #include "api/console/alerts/alert_incident.h"
 #include "api/console/alerts/alert_inheritance.h"
 #include "api/console/alerts/alert_retire.h"
+#include "api/v1/repeated_requests.h"
 #include "api/v1/resource.h"
 
 #include "api/v1/senders.h"
@@ -35,8 +37,6 @@
 #include "config/definitions/silences.h"
 #include "api/console/routes.h"
 #include "api/http/idempotency.h"
-#include "history/history.h"
-#include "history/responses.h"
 
 #include <jansson.h>
 
@@ -68,6 +68,8 @@ struct targets {
     /* Sends a command for one alert, and returns false if the command does not apply to it. NULL if the request is
      * about acknowledgements. */
     bool (*send_command)(const struct targets *t, const struct kap_listed_alert *a);
+    /* Collects the commands of a request that escalates. */
+    struct alert_escalations *escalations;
     /* The user who sends the commands, or who gets the acknowledgement or the handover. */
     struct kap_str by;
     /* The request removes acknowledgements. */
@@ -130,18 +132,15 @@ static struct kap_silence_alert choose_entry_flags(const struct targets *t, cons
 
 /* A search for an acknowledgement or a handover that was made after a request had arrived. */
 struct later_response_search {
-    const struct targets *t;
     int64_t arrived_ns;
     bool found;
 };
 
-/* A retry may find what its own first attempt has stored, which does not count. */
+/* What an earlier attempt has stored has exactly the time of the arrival, and so does not count. */
 static void note_later_response(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
     struct later_response_search *search = ctx;
-    const struct targets *t = search->t;
-    const bool may_be_own = kap_request_is_retry(t->rq) && !t->send_command && kap_str_eq(s->author, t->by);
-    search->found |= !may_be_own && KAP_MAX(s->created_ns, a->confirmed_ns) > search->arrived_ns;
+    search->found |= KAP_MAX(s->created_ns, a->confirmed_ns) > search->arrived_ns;
 }
 
 /* Returns whether somebody has acknowledged, handed over or unacknowledged the alert while the request was waiting. */
@@ -152,7 +151,7 @@ static bool has_later_response(const struct targets *t, const struct kap_listed_
         return false;
     struct kap_silences *all = kap_stored_silences_registry(t->api->silences);
     const int64_t now_ns = kap_clock_wall(t->api->clock);
-    struct later_response_search search = { t, now_ns - waited_ns, false };
+    struct later_response_search search = { kap_api_get_arrival_ns(t->api, t->rq), false };
     bool has_response = false;
     int64_t withdrawn_ns = 0;
     for (size_t i = 0; i < a->ntopics; i++) {
@@ -333,37 +332,10 @@ static bool send_end_command_if_raised(const struct targets *t, const struct kap
     return kap_alert_is_raised(a) && send_end_command(t, a);
 }
 
-/* Adds a line to the alert's history that says who has escalated it. */
-static void record_escalation(const struct targets *t, const struct kap_listed_alert *a)
+/* Prepares the commands that escalate the alert. They are sent when all targets are known. */
+static bool add_escalate_commands(const struct targets *t, const struct kap_listed_alert *a)
 {
-    const struct kap_str by = t->by.n ? t->by : KAP_STR("a user");
-    json_auto_t *entries = json_array();
-    kap_listed_alert_add_to_silence(a, (struct kap_silence_alert){ .notifies = true, .handed_by = by }, entries);
-    json_auto_t *response = json_pack("{s:s, s:s, s:s, s:s%, s:O}", "id", KAP_ESCALATION_RESPONSE_ID, "kind", "on-it",
-                                      "until", "ok", "author", by.p, by.n, "alerts", entries);
-    if (!response || !t->api->history)
-        return;
-    kap_json_set_time(response, "created", kap_clock_wall(t->api->clock));
-    KAP_AUTO_FREE char *text = json_dumps(response, JSON_COMPACT);
-    kap_history_add_response(t->api->history, kap_str(text));
-}
-
-/* Sends a command for each escalation of the alert that has a further step. Returns false if none has. */
-static bool send_escalate_command(const struct targets *t, const struct kap_listed_alert *a)
-{
-    bool is_sent = false;
-    for (size_t i = 0; i < a->nescalations; i++) {
-        KAP_AUTO_BUF struct kap_buf command = { 0 };
-        const struct kap_listed_escalation *e = &a->escalations[i];
-        if (!kap_topics_can_escalate(t->api->topics, e))
-            continue;
-        kap_command_escalate(a->id, e, &command);
-        kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
-        is_sent = true;
-    }
-    if (is_sent)
-        record_escalation(t, a);
-    return is_sent;
+    return alert_escalations_add(t->escalations, a);
 }
 
 /* Adds the alerts that the request's body names. Responds with an error and returns false if the body is invalid, or if
@@ -419,7 +391,7 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
     }
     if (good && t->nalerts == 0 && must_be_open && !wants_no_data) {
         kap_reply_error(t->rq, 404,
-                        t->send_command == send_escalate_command ? "none of these alerts has a further step"
+                        t->send_command == add_escalate_commands ? "none of these alerts has a further step"
                         : t->send_command == send_end_command_if_raised
                             ? "none of these alerts was raised by hand or through Opsgenie's API"
                             : "none of these alerts is open");
@@ -669,7 +641,8 @@ static void note_ack_time(void *ctx, const struct kap_silence *s, const struct k
 }
 
 /* Returns when the same user has already acknowledged the first of the alerts, or 0. A new acknowledgement keeps that
- * time, so that adding a note does not reset it. A handover gets a new time, which notifies its person again. */
+ * time, so that adding a note does not reset it. A handover has the time of its request, so a new one notifies its
+ * person again. */
 static int64_t find_earlier_ack_time(const struct targets *t, struct kap_str by, const json_t *alerts)
 {
     struct ack_time_search search = { .by = by };
@@ -689,11 +662,11 @@ static json_t *make_acknowledgement(const struct targets *t, struct kap_str by, 
     for (size_t i = from; i < to; i++)
         json_array_append(entries, json_array_get(t->entries, i));
     derive_silence_id(t, by, entries, id);
-    const int64_t now_ns = kap_clock_wall(t->api->clock), earlier_ns = find_earlier_ack_time(t, by, entries);
-    const int64_t waited_ns = kap_request_is_retry(t->rq) ? 0 : kap_request_get_delay_ns(t->rq);
-    kap_time_rfc3339nano(&created, earlier_ns ? earlier_ns : now_ns - waited_ns);
+    const int64_t arrived_ns = kap_api_get_arrival_ns(t->api, t->rq),
+                  earlier_ns = find_earlier_ack_time(t, by, entries);
+    kap_time_rfc3339nano(&created, earlier_ns ? earlier_ns : arrived_ns);
     for (size_t i = 0; i < json_array_size(entries) && earlier_ns && t->has_raised_alert; i++)
-        kap_json_set_time(json_array_get(entries, i), "confirmed", now_ns);
+        kap_json_set_time(json_array_get(entries, i), "confirmed", arrived_ns);
     json_object_set_new(silence, "id", json_string(id));
     json_object_set_new(silence, "created", make_json_string(kap_buf_str(&created)));
     json_object_set_new(silence, "kind", json_string("on-it"));
@@ -862,7 +835,14 @@ static void end_raised_alerts(void *ctx, struct kap_request *rq)
 
 static void escalate_alerts(void *ctx, struct kap_request *rq)
 {
-    run_command((struct targets){ .api = ctx, .rq = rq, .send_command = send_escalate_command });
+    json_auto_t *body = read_body(rq), *entries = json_array();
+    struct targets t = { .api = ctx, .rq = rq, .entries = entries, .send_command = add_escalate_commands };
+    t.escalations = alert_escalations_new(ctx, rq, get_requester(rq, body));
+    if (body && find_targets(&t, body, true)) {
+        alert_escalations_send(t.escalations);
+        reply_after_commands(&t);
+    }
+    alert_escalations_free(t.escalations);
 }
 
 /* --- The alerts of action links --- */

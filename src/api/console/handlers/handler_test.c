@@ -7,6 +7,7 @@
 #include "alerts/notify/destination.h"
 #include "alerts/notify/dispatcher/http_send.h"
 #include "alerts/state/topics/topics.h"
+#include "api/v1/repeated_requests.h"
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
 #include "base/encoding/json_member.h"
@@ -57,13 +58,8 @@ static enum kap_verdict send_event(const struct kap_api *api, const struct kap_h
     return verdict;
 }
 
-enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct kap_handler *h, struct kap_error *err)
-{
-    return kap_handler_send_test_at(api, h, kap_clock_wall(api->clock), err);
-}
-
-enum kap_verdict kap_handler_send_test_at(const struct kap_api *api, const struct kap_handler *h, int64_t time_ns,
-                                          struct kap_error *err)
+enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct kap_handler *h, int64_t time_ns,
+                                       struct kap_error *err)
 {
     struct kap_event *ev = make_test_event(h, time_ns);
     enum kap_verdict verdict = send_event(api, h, ev, err);
@@ -77,9 +73,9 @@ enum kap_verdict kap_handler_send_test_at(const struct kap_api *api, const struc
 }
 
 enum kap_verdict kap_handler_send_notice(const struct kap_api *api, const struct kap_handler *h, struct kap_str text,
-                                         struct kap_error *err)
+                                         int64_t time_ns, struct kap_error *err)
 {
-    struct kap_event *ev = make_test_event(h, kap_clock_wall(api->clock));
+    struct kap_event *ev = make_test_event(h, time_ns);
     ev->topic = KAP_STR("oncall");
     ev->id = KAP_STR("shift-change");
     ev->message = ev->details = kap_arena_str(ev->arena, text);
@@ -108,7 +104,7 @@ static void test_handler(void *ctx, struct kap_request *rq)
     } else {
         struct kap_error err = { 0 };
         const int64_t began_ns = kap_clock_mono(api->clock);
-        const enum kap_verdict verdict = kap_handler_send_test(api, h, &err);
+        const enum kap_verdict verdict = kap_handler_send_test(api, h, kap_api_get_arrival_ns(api, rq), &err);
         kap_history_add_test(api->history, topic, id, kap_clock_mono(api->clock) - began_ns,
                              verdict == KAP_SENT ? NULL : err.msg);
         reply_result(rq, verdict, &err);

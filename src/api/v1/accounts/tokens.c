@@ -6,6 +6,7 @@
 
 #include "api/v1/accounts/users.h"
 #include "api/v1/offline/recording.h"
+#include "api/v1/repeated_requests.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -271,7 +272,8 @@ static void create_token(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     json_auto_t *body = kap_body_object(rq);
     KAP_AUTO_BUF struct kap_buf secret = { 0 };
-    struct kap_token t = { .created_ns = kap_clock_wall(api->clock) / KAP_S * KAP_S };
+    struct kap_token t = { .created_ns = kap_clock_wall(api->clock) / KAP_S * KAP_S,
+                           .requested_ns = kap_api_get_arrival_ns(api, rq) };
     struct kap_error err;
     if (!body || !check_types(rq, body) || !read_owner(api, rq, body, &t) || !read_permissions(rq, body, &t.user) ||
         !check_user(api, rq, &t) || !read_duration(api, rq, body, &t))
@@ -341,6 +343,7 @@ static void rotate_token(void *ctx, struct kap_request *rq)
     if (!token || !read_overlap(rq, body, &overlap_ns))
         return;
     token->last_used_ns = 0;
+    token->requested_ns = kap_api_get_arrival_ns(api, rq);
     if (token->replaced_ns) /* Another member has made the new secret. */
         kap_reply_error(rq, 409, "this member does not have the token's current secret yet: try again");
     else if (token->expires_ns <= now_ns)
