@@ -105,16 +105,15 @@ int memcmp(const void *a, const void *b, size_t n)
     return next(a, b, n);
 }
 
-/* Stops the thread for good if the file "KAP_FAULTS_ARMED-MOMENT" exists, and deletes the file to report that. */
+/* Hangs if the file "KAP_FAULTS_ARMED-MOMENT" exists, and deletes the file to report that. */
 static void stop_at(const char *moment)
 {
     char path[4096];
-    if (!moment || !is_armed())
+    if (!is_armed())
         return;
     snprintf(path, sizeof path, "%s-%s", getenv("KAP_FAULTS_ARMED"), moment);
     if (unlink(path) == 0)
-        for (;;)
-            pause();
+        planted_hang();
 }
 
 static _Thread_local const char *moment_after_storing;
@@ -126,19 +125,26 @@ int EVP_EncryptUpdate(void *cipher, unsigned char *out, int *nout, const unsigne
     enum { STATUS_OFFSET = 9 };
     char name[16] = "";
     if (n > STATUS_OFFSET && prctl(PR_GET_NAME, name) == 0 && strncmp(name, "http", strlen("http")) == 0) {
-        if (in[STATUS_OFFSET])
+        if (in[STATUS_OFFSET]) {
             stop_at("before-success");
-        else
-            moment_after_storing = n > STATUS_OFFSET + 1 ? "after-intent" : "after-arrival";
+        } else if (n > STATUS_OFFSET + 1) {
+            moment_after_storing = "after-intent";
+        } else {
+            stop_at("before-arrival");
+            moment_after_storing = "after-arrival";
+        }
     }
     return NEXT(EVP_EncryptUpdate)(cipher, out, nout, in, n);
 }
 
-/* That record again, when it has been stored and its copy is wiped. */
+/* That record again, when it has been stored and the server wipes its copy. Before that, OpenSSL wipes the cipher. */
 void OPENSSL_cleanse(void *p, size_t n)
 {
     const char *moment = moment_after_storing;
-    moment_after_storing = NULL;
-    stop_at(moment);
+    Dl_info caller;
+    if (moment && dladdr(__builtin_return_address(0), &caller) && !strstr(caller.dli_fname, "libcrypto")) {
+        moment_after_storing = NULL;
+        stop_at(moment);
+    }
     NEXT(OPENSSL_cleanse)(p, n);
 }

@@ -37,7 +37,7 @@ struct kap_attempt {
     /* The ID of the request's record, and the key that encrypts it. */
     const char *id;
     struct kap_seal seal;
-    /* The record as this attempt has found it, or as it has first stored it. */
+    /* The record as it was before the route ran. */
     struct record record;
     struct kap_attempt *next_running;
 };
@@ -105,7 +105,8 @@ static void store_record(const struct kap_attempt *a, const struct record *r)
     }
     kap_seal_datagram(&a->seal, kap_buf_str(&plain), &sealed);
     kap_base64(&text, kap_buf_str(&sealed));
-    kap_request_record_put(a->api->users, a->id, text.p, kap_clock_wall(a->api->clock) / KAP_S);
+    const bool is_only_arrival = !r->status && !r->has_body;
+    kap_request_record_put(a->api->users, a->id, text.p, !is_only_arrival, kap_clock_wall(a->api->clock) / KAP_S);
 }
 
 /* Decrypts a record into the request's arena. Returns false if it is the record of another request. */
@@ -207,21 +208,31 @@ static void replay_response(struct kap_request *rq, const struct record *r)
     kap_reply_body(rq, r->status, r->content_type.n ? r->content_type.p : NULL);
 }
 
+/* Stores the record of a first attempt, and appends the text of the present record to `out`. While a disk stalls, the
+ * client may repeat its request at another member, whose record then replaces this one. */
+static void record_arrival(struct kap_attempt *a, struct kap_buf *out)
+{
+    const int64_t waited_ns = KAP_MAX(kap_request_get_delay_ns(a->rq), kap_request_age_ns(a->rq));
+    a->record.arrived_ns = kap_clock_wall(a->api->clock) - waited_ns;
+    store_record(a, &a->record);
+    (void)kap_request_record_find(a->api->users, a->id, kap_clock_wall(a->api->clock) / KAP_S, out);
+}
+
 static void run_attempt(struct kap_attempt *a)
 {
     struct kap_request *rq = a->rq;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct record *r = &a->record;
-    if (!find_record(a, &text)) {
-        r->arrived_ns = kap_clock_wall(a->api->clock) - KAP_MAX(kap_request_get_delay_ns(rq), kap_request_age_ns(rq));
-        store_record(a, r);
-        run_and_record(a);
-    } else if (!open_record(a, kap_buf_str(&text), r)) {
+    const bool is_retry = find_record(a, &text);
+    if (!is_retry)
+        record_arrival(a, &text);
+    if (text.n && !open_record(a, kap_buf_str(&text), r)) {
         kap_reply_error(rq, 422, "this Idempotency-Key has been used for another request, so nothing was changed now");
     } else if (r->status) {
         replay_response(rq, r);
     } else {
-        rq->retried_after_ns = KAP_MAX(kap_clock_wall(a->api->clock) - kap_request_age_ns(rq) - r->arrived_ns, 1);
+        if (is_retry)
+            rq->retried_after_ns = KAP_MAX(kap_clock_wall(a->api->clock) - kap_request_age_ns(rq) - r->arrived_ns, 1);
         run_and_record(a);
     }
 }

@@ -66,7 +66,8 @@ static char *find_obsolete_record(struct kap_users *u, const char *id, int64_t n
     return ret;
 }
 
-void kap_request_record_put(struct kap_users *u, const char *id, const char *text, int64_t now_s)
+/* The caller holds `change_lock`. */
+static void store_record(struct kap_users *u, const char *id, const char *text, int64_t now_s)
 {
     struct kap_error ignored;
     struct entry *e = KAP_NEW(struct entry);
@@ -74,12 +75,20 @@ void kap_request_record_put(struct kap_users *u, const char *id, const char *tex
     e->db = kap_strdup("");
     e->request = kap_strdup(text);
     e->until_s = now_s + LIFETIME_S;
-    kap_lock(&u->change_lock);
     e->is_unstored = users_store(u, e, &ignored) != KAP_OK;
     if (e->is_unstored)
         users_set_in_memory(u, kap_str(id), e);
     else
         users_entry_free(e);
+}
+
+void kap_request_record_put(struct kap_users *u, const char *id, const char *text, bool replaces, int64_t now_s)
+{
+    KAP_AUTO_BUF struct kap_buf existing = { 0 };
+    struct kap_error ignored;
+    kap_lock(&u->change_lock);
+    if (replaces || !kap_request_record_find(u, id, now_s, &existing))
+        store_record(u, id, text, now_s);
     kap_unlock(&u->change_lock);
     for (int i = 0; i < DELETIONS_PER_RECORD; i++) {
         KAP_AUTO_FREE char *obsolete = find_obsolete_record(u, id, now_s);

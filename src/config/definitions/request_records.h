@@ -16,7 +16,8 @@ enum { KAP_REQUEST_RECORDS_PER_CALLER = 500, KAP_REQUEST_RECORDS_MAX = 5000 };
 char *kap_request_record_make_id(struct kap_str caller, struct kap_str key);
 /* Appends the text of the record to `out`. Returns false if there is none, or if it has expired. */
 bool kap_request_record_find(struct kap_users *u, const char *id, int64_t now_s, struct kap_buf *out);
-/* Adds or replaces a record, whose text must be ASCII. If the store refuses it, this member keeps it in memory. */
-void kap_request_record_put(struct kap_users *u, const char *id, const char *text, int64_t now_s);
+/* Adds a record, whose text must be ASCII. An existing one stays unless `replaces` is set. If the store refuses the
+ * record, this member keeps it in memory. */
+void kap_request_record_put(struct kap_users *u, const char *id, const char *text, bool replaces, int64_t now_s);
 
 #endif

@@ -43,19 +43,24 @@ class SingleServer(unittest.TestCase):
         return status, json.loads(text or '{}')
 
     def interrupt(self, moment, *request):
-        """Sends a request to the first server, whose thread stops at this moment of faults.c."""
+        """Sends a request to the first server, whose thread stops at this moment of faults.c. Returns the future response."""
         trap = pathlib.Path(f'{self.armed}-{moment}')
         trap.touch()
-        self.pool.submit(self.send, self.first, *request)
+        response = self.pool.submit(self.send, self.first, *request)
         wait_for(f'the request has stopped {moment}', lambda: not trap.exists())
+        return response
+
+    def wait_for_changes(self, source, target):
+        """A member gets the changes of another in their order, so it has all that precede a new one."""
+        path = f'/alerts/topics/marker{time.monotonic_ns()}/handlers'
+        source.post(path, {'id': 'marker', 'kind': 'publish', 'options': {'topics': ['unused']}})
+        wait_for('the changes have arrived', lambda: target.get(path + '/marker'))
 
     def fail_over(self):
         """Kills the first server. Deliveries in progress end before that, since they may be repeated anyway."""
         wait_settled(self.alive)
         wait_stored(self.alive)
-        if self.next is not self.first:  # The other member gets the changes in their order.
-            self.first.post('/alerts/topics/marker/handlers', {'id': 'marker', 'kind': 'publish', 'options': {'topics': ['unused']}})
-            wait_for('the other member has the changes', lambda: self.next.get('/alerts/topics/marker/handlers/marker'))
+        self.wait_for_changes(self.first, self.next)
         self.first.kill()
         if self.next is self.first:
             self.first.start()
@@ -236,6 +241,31 @@ class SingleServer(unittest.TestCase):
 class TwoMembers(SingleServer):
     """The action is repeated on the surviving member."""
     NAMES = 'serverA', 'serverB'
+
+    def overtake(self, moment, *request):
+        """The first attempt stalls while it is recorded, and continues after its repetition. Returns both responses."""
+        stalled = self.interrupt(moment, *request)
+        self.wait_for_changes(self.first, self.next)
+        response = self.send(self.next, *request)
+        self.wait_for_changes(self.next, self.first)
+        self.armed.unlink()
+        return stalled.result(), response
+
+    def check_stalled_escalation(self, moment):
+        self.assertEqual(self.overtake(moment, 'one', '/alerts/escalate', self.raise_alert()), ((200, {'alerts': 1}),) * 2)
+        self.expect_pages('ann', 'ben')
+
+    def test_a_stalled_escalation_without_a_record_yields_to_its_repetition(self):
+        self.check_stalled_escalation('before-arrival')
+
+    def test_a_stalled_escalation_with_a_record_yields_to_its_repetition(self):
+        self.check_stalled_escalation('after-arrival')
+
+    def test_a_stalled_attempt_leaves_the_secret_of_its_repetition_alone(self):
+        self.log_in()
+        (status, _), (_, token) = self.overtake('after-arrival', 'one', '/tokens', {'name': 'new', 'permissions': ['api']})
+        self.wait_for_changes(self.first, self.next)
+        self.assertEqual((status, self.is_accepted(token['token'])), (422, True))
 
 
 if __name__ == '__main__':

@@ -45,7 +45,7 @@ static void put_record(int caller, int key, int64_t now_s)
 {
     KAP_AUTO_FREE char *id = kap_request_record_make_id(kap_str(kap_arena_printf(arena, "%d", caller)),
                                                         kap_str(kap_arena_printf(arena, "%d", key)));
-    kap_request_record_put(users, id, "text", now_s);
+    kap_request_record_put(users, id, "text", true, now_s);
 }
 
 static bool has_record(const char *caller, const char *key, int64_t now_s)
