@@ -120,6 +120,22 @@ class Absences(Scene):
         sender.stop()
         self.expect_levels('DiskFull', 'CRITICAL', 'OK')
 
+    def test_a_resolution_at_a_returning_member_counts_at_once_if_no_firing_post_can_be_that_old(self):
+        leader, follower = self.start_cluster(('a', 'b'))
+        alert = {'labels': {'alertname': 'DiskFull'}, 'startsAt': format_time(time.time())}
+        self.assertEqual(leader.request('POST', '/api/v2/alerts', [{**alert, 'endsAt': format_time(time.time() + 240)}])[0], 200)
+        self.expect_levels('DiskFull', 'CRITICAL')
+        wait_delivered(self.members)
+        follower.kill(signal.SIGSTOP)
+        time.sleep(12)
+        connection = follower.connect(60)
+        self.addCleanup(connection.close)
+        connection.request('POST', '/api/v2/alerts', json.dumps([{**alert, 'endsAt': format_time(time.time())}]))
+        follower.kill(signal.SIGCONT)
+        self.assertEqual(connection.getresponse().status, 200)
+        self.wait_until_quiet()
+        self.assertEqual(self.list_levels('DiskFull'), ['CRITICAL', 'OK'])
+
     def test_requests_that_have_waited_at_a_frozen_member_count_from_their_arrival(self):
         leader, follower, _ = self.start_cluster()
         self.create(leader, 'again')

@@ -322,16 +322,28 @@ static void extend_firing(struct kap_topics *ts, struct kap_active_alert *o, con
     kap_effects_add_change(ts, effects, o);
 }
 
+/* Returns whether a firing post with this end would have been sent long before the absence, judging by the lifetime of
+ * the latest post. No post waits that long. The lifetime says nothing about another sender, and is unknown once that
+ * post has lapsed, as extend_firing() may have replaced its end. */
+static bool is_too_early_for_firing(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p)
+{
+    const int64_t stated_ns = kap_posted_read_stated_end(ts, o);
+    int64_t lifetime_ns;
+    return o->nsources == 1 && o->sources[0].key == hash_sender(p->ev) && stated_ns > kap_clock_wall(ts->opts.clock) &&
+           !__builtin_sub_overflow(stated_ns, o->state->time_ns, &lifetime_ns) &&
+           lifetime_ns > p->ends_ns - ts->table.absence.from_ns + SENDER_LAG_NS;
+}
+
 /* Returns whether a post whose end has passed may have been sent as a firing one, before or during an absence. It then
  * only shows that the alert has lasted until that end. While the absence lasts, this is assumed of an end that no
  * resolution would have: one before the latest post, or after the expiry. */
-static bool may_be_lapsed_firing(const struct kap_topics *ts, const struct kap_active_alert *o,
-                                 const struct kap_post *p)
+static bool may_be_lapsed_firing(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p)
 {
     const struct kap_absence *absence = &ts->table.absence;
     const struct kap_alert_source *own = find_firing(o, p->starts_ns), none = { .expires_ns = INT64_MAX };
     if (!is_clearly_before(absence->from_ns, p->ends_ns) || p->ends_ns > absence->until_ns ||
-        kap_absence_get_grace_end(ts, o, own ? own : &none) <= kap_clock_wall(ts->opts.clock))
+        kap_absence_get_grace_end(ts, o, own ? own : &none) <= kap_clock_wall(ts->opts.clock) ||
+        is_too_early_for_firing(ts, o, p))
         return false;
     return !kap_absence_lasts(absence) || is_clearly_before(p->ends_ns, o->state->time_ns) ||
            (own && p->ends_ns >= own->expires_ns);

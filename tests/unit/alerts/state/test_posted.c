@@ -314,6 +314,26 @@ WORLD_TEST(posts_that_have_waited_at_a_frozen_member_end_nothing)
     SENT(w, "");
 }
 
+WORLD_TEST(a_resolution_from_a_short_absence_counts_at_once)
+{
+    begin_absence_with_alert(w);
+    advance(w, 20 * KAP_S);
+    end_absence(w);
+    post_with_end(w, w->now_ns - KAP_S);
+    SENT(w, "log:OK");
+}
+
+WORLD_TEST(lapsed_posts_that_overtake_each_other_end_nothing)
+{
+    begin_absence_with_alert(w);
+    advance(w, 10 * KAP_MINUTE);
+    end_absence(w);
+    post_with_end(w, w->now_ns - KAP_MINUTE);
+    post_with_end(w, w->now_ns - 2 * KAP_MINUTE);
+    post_each_minute(w, 10);
+    SENT(w, "");
+}
+
 WORLD_TEST(a_member_that_reads_its_old_posts_before_it_has_joined_ends_nothing)
 {
     begin_absence_with_alert(w);
