@@ -10,7 +10,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from cluster import Cluster, wait_equal, wait_for, wait_one_view  # noqa: E402
+from cluster import Cluster, wait_delivered, wait_equal, wait_for, wait_one_view  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -190,6 +190,26 @@ class Removals(Team):
         for message, people in ('taken', ['ann', 'eva']), ('personal', ['ann', 'eva']), ('later', ['eva']), ('backup', ['eva']):
             wait_equal(f'the successor gets {message}', lambda m=message: self.list_told(m), people, 45)
         self.run_client('oncall check')
+
+    def test_a_deleted_person_gets_no_recovery_but_the_incident_at_a_paging_service_is_closed(self):
+        self.start()
+        actions = []
+        pager = Endpoint(lambda request: actions.append(json.loads(request.body)['event_action']) or 202)
+        self.addCleanup(pager.close)
+        self.server.post('/config/pagerduty2/', {'set': {'enabled': True, 'url': pager.url, 'routing-key': 'site'}})
+        contacts = [{'kind': 'post', 'options': {'url': self.endpoint.url + 'kim'}}, {'kind': 'pagerduty2', 'options': {'routing-key': 'kim'}}]
+        self.server.post('/oncall/people', {'id': 'kim', 'contacts': contacts})
+        self.define_schedule('web', ['kim'], steps=[{'notify': ['kim', 'ben']}])
+        self.raise_alert('shop', 'web')
+        wait_equal('both are paged', lambda: (self.list_told('shop'), actions), (['ben', 'kim'], ['trigger']))
+        self.run_client('oncall delete person -successor eva kim')
+        wait_equal('the successor is paged', lambda: self.list_told('shop'), ['ben', 'eva', 'kim'])
+        # Ben stays, so the address that has his page gets the recovery.
+        self.server.post('/oncall/people', {'id': 'ben', 'contacts': [{'kind': 'post', 'options': {'url': self.endpoint.url + 'new'}, 'match': 'level=info'}]})
+        self.assertEqual(self.server.request('POST', '/v2/alerts/shop/close', {})[0], 202)
+        wait_equal('the incident is closed', lambda: actions, ['trigger', 'resolve'])
+        wait_delivered([self.server])
+        self.assertEqual(sorted(name for name, event in self.messages if event['level'] == 'OK'), ['ben', 'eva'])
 
     def test_a_calendar_and_senders_reach_the_last_successor_until_the_person_returns(self):
         self.start()

@@ -291,6 +291,17 @@ int64_t kap_contacts_get_answer_deadline(struct kap_reconcile *v, const struct k
     return deadline_ns;
 }
 
+bool kap_contacts_is_person_deleted(const struct kap_topics *ts, struct kap_str handler)
+{
+    if (!kap_is_contact(handler) || !ts->schedules.person)
+        return false;
+    const char *slash = memchr(handler.p, '/', handler.n);
+    struct kap_steps *step = ts->schedules.person(ts->schedules.ctx, kap_strn(handler.p, (size_t)(slash - handler.p)));
+    const bool is_deleted = step->v[0].n == 0;
+    kap_steps_free(step);
+    return is_deleted;
+}
+
 /* A contact that may only have missed the recovery of the previous episode is not disturbed for that, as it will get
  * the recovery of this one. */
 void kap_contacts_send_updates(struct kap_reconcile *v)

@@ -52,6 +52,9 @@ int64_t kap_contacts_get_answer_deadline(struct kap_reconcile *v, const struct k
 /* Sends changes of the level to the contacts that were notified, even if it is no longer their turn. */
 void kap_contacts_send_updates(struct kap_reconcile *v);
 
+/* Returns whether the handler ID is that of a contact whose person no longer exists. */
+bool kap_contacts_is_person_deleted(const struct kap_topics *ts, struct kap_str handler);
+
 /* Records the result of an attempt to notify a contact, so that escalations can pass over one that keeps failing. */
 void kap_contacts_note_attempt(struct kap_topics *ts, struct kap_topic *t, const struct kap_notification_result *r);
 /* Carries out kap_command_unanswered(). Returns whether the row has changed, which the caller logs. */

@@ -3,6 +3,7 @@
 #include "alerts/state/table/due_notifications.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/escalation/contacts.h"
 #include "alerts/state/grouping/groups.h"
 #include "base/memory/mem.h"
 
@@ -193,7 +194,10 @@ bool kap_recovery_is_needless(const struct kap_reconcile *v, const struct kap_nf
         return true;
     if (is_phone_contact(h) && (!kap_nflog_get_open_levels(r) || is_recovery_queued_for(o, h)))
         return true;
-    return kap_nflog_has_incidents(v->ts, r, h) && kap_due_is_open_elsewhere(v->ts, o, kap_state_id(o->state), r);
+    /* Somebody who has left learns nothing more about the site, but an incident at a paging service has to be closed.
+     */
+    return kap_nflog_has_incidents(v->ts, r, h) ? kap_due_is_open_elsewhere(v->ts, o, kap_state_id(o->state), r)
+                                                : !h && kap_contacts_is_person_deleted(v->ts, kap_sym_str(r->handler));
 }
 
 void kap_due_reconcile_recovery(struct kap_reconcile *v, struct kap_nflog_entry *r)
