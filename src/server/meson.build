@@ -24,6 +24,7 @@ sources += files(
     'backup/backup.c',
     'backup/history.c',
     'backup/restore_access.c',
+    'backup/restore_losses.c',
     'kafka/kafka_inputs.c',
     'kafka/moved_alerts.c',
     'kafka/top_client.c',

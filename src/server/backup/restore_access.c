@@ -12,6 +12,7 @@
 #include "config/definitions/tokens.h"
 #include "protocol/catalog/catalog.h"
 #include "server/backup/backup.h"
+#include "server/backup/restore_losses.h"
 #include "storage/catalog_db.h"
 #include "storage/restore.h"
 
@@ -196,9 +197,10 @@ static enum kap_status prepare_backup(void *ctx, const char *copy, struct kap_er
         kap_buf_adds(&p->run->report,
                      "The folder has no intact users, so those of the backup return, with its tokens.\n");
     kap_free(present.v);
-    if (st == KAP_OK)
-        report_changes(p->present, copy, &p->run->report);
-    return st;
+    KAP_TRY(st);
+    report_changes(p->present, copy, &p->run->report);
+    kap_restore_report_losses(p->present, copy, &p->run->report);
+    return KAP_OK;
 }
 
 enum kap_status kap_backup_restore(const char *data_dir, const char *server_id, struct kap_restore_run *run,

@@ -17,7 +17,7 @@ struct kap_restore_run {
     const char *backup;
     /* The data directory had definitions, which are now in catalog.db.before-restore. */
     bool has_kept_catalog;
-    /* Lines for the operator about the folder and the access. The caller frees the buffer. */
+    /* Lines for the operator about the folder, the access and the definitions. The caller frees the buffer. */
     struct kap_buf report;
 };
 

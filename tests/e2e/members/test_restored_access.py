@@ -86,6 +86,23 @@ class RestoredAccess(unittest.TestCase):
             self.assertEqual((list_access(self.first.start()), list_tasks(self.first)), (self.present, ['cpu']))
             self.first.stop()
 
+    def test_a_restore_names_the_definitions_that_it_deletes_or_reverts(self):
+        self.start('a')
+        a = self.first
+        a.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ben'], 'change': '09:00', 'from': '2020-01-06'}]})
+        a.post('/tasks', {'id': 'mem', 'script': 'dbrp "d"."r" stream|from()|log()'})
+        self.backup.unlink()
+        a.client('kapacitor', 'server', 'backup', self.backup)
+        a.post('/oncall/people', {'id': 'eva', 'contacts': [{'kind': 'post', 'options': {'url': a.url + '/secret'}}]})
+        a.post('/oncall/overrides', {'id': 'cover', 'schedule': 'db', 'person': 'eva', 'from': '2099-01-01T00:00:00Z', 'to': '2099-01-02T00:00:00Z'})
+        self.assertEqual(a.request('PATCH', f'{API}/tasks/cpu', {'status': 'enabled'})[0], 200)
+        for i in range(52):
+            a.post('/alerts/topics/db/handlers', {'id': f'h{i:02}', 'kind': 'post', 'options': {'url': a.url + '/secret'}})
+        a.stop()
+        self.assertEqual(self.restore(a).stderr.partition('The restore undoes changes of definitions. It\n')[2].splitlines(), [
+            'reverts the task cpu', *(f'deletes the handler db/h{i:02}' for i in range(50)), 'deletes or reverts 2 more of that kind',
+            'deletes the override cover (schedule db, person eva, from 2099-01-01T00:00:00Z, to 2099-01-02T00:00:00Z)', 'deletes the person eva'])
+
     def test_a_new_machine_with_its_first_admin_gets_the_access_of_the_backup_once(self):
         self.start('a')
         self.first.stop()
