@@ -65,8 +65,8 @@ struct kap_http_out {
     /* The server's TLS certificate is not verified. */
     bool skip_verify;
     const char *ca_file, *cert_file, *key_file;
-    /* The body of a second request that belongs to the same attempt, for amend(). Empty if there is none. */
-    struct kap_str next_body;
+    /* The URL and the body of a second request that belongs to the same attempt, for amend(). Each may be empty. */
+    struct kap_str next_url, next_body;
     /* If the request starts a phone call, the time until the same number may be called again. */
     int64_t call_ns;
 };

@@ -1,5 +1,6 @@
 /* The `pushover` handler, which sends each event as a push notification through Pushover (https://pushover.net/api).
- * The request's body is a URL-encoded form.
+ * The request's body is a URL-encoded form. An *emergency* is a message that sounds until a user confirms it. It gets a
+ * tag, by which the alert's recovery stops it (https://pushover.net/api/receipts).
  *
  * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
  * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
@@ -12,6 +13,8 @@
 #include "alerts/handlers/formatting/links.h"
 #include "alerts/handlers/formatting/report_text.h"
 #include "alerts/handlers/util.h"
+
+#include <inttypes.h>
 
 /* Pushover's length limits, in characters. */
 enum { TEXT_CHARS = 1024, TITLE_CHARS = 250, URL_CHARS = 512, URL_TITLE_CHARS = 100 };
@@ -41,7 +44,7 @@ static const struct kap_prop props[] = {
     KAP_OPTION(STRING, url, "URL", "url", "A link shown with the message. Default: the alert on the console."),
     KAP_OPTION(STRING, url_title, "URLTitle", "url-title", "Text of the link."),
     KAP_OPTION(STRING, sound, "sound", "sound", "Sound that is played."),
-    KAP_OPTION(FLAG, emergency, "emergency", "emergency", "CRITICAL events sound again until a user confirms them."),
+    KAP_OPTION(FLAG, emergency, "emergency", "emergency", "CRITICAL events sound until they are confirmed or end."),
     KAP_OPTION(DURATION, retry_ns, "retry", "retry", "Time between these sounds, at least 30s. Default: 1m."),
     KAP_OPTION(DURATION, expire_ns, "expire", "expire", "Duration of the repetition, at most 3h. Default: 1h."),
     KAP_OPTION(STRING, priority, NULL, "priority",
@@ -102,6 +105,51 @@ static void add_emergency(struct kap_buf *b, const struct options *o)
     kap_buf_addf(b, "&priority=2&retry=%lld&expire=%lld", (long long)retry, (long long)expire);
 }
 
+/* Returns the tag of the emergencies that a recovery with this event stops, or NULL for a message about several alerts,
+ * which the end of one must not stop. The task and the group count, because hosts may share an event ID. */
+static const char *make_tag(const struct options *o, const struct kap_handler_env *env, const struct kap_event *ev,
+                            struct kap_arena *arena)
+{
+    const struct config *c = env->config;
+    const struct kap_str parts[] = {
+        kap_or(o->user_key, c->user_key), o->device, ev->topic, ev->id, ev->task, ev->group
+    };
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    if (env->links.is_summary)
+        return NULL;
+    for (size_t i = 0; i < KAP_COUNT(parts); i++)
+        kap_buf_addf(&key, "%zu:%.*s", parts[i].n, KAP_STR_ARG(parts[i]));
+    return kap_arena_printf(arena, "%016" PRIx64, kap_str_hash(kap_buf_str(&key)));
+}
+
+/* Puts a request before that in `out`, which stops the emergencies with this tag. A URL that does not end like
+ * Pushover's is that of a gateway, whose other paths are unknown. */
+static void prepend_cancellation(struct kap_http_out *out, const char *tag, struct kap_str token,
+                                 struct kap_arena *arena)
+{
+    const struct kap_str file = KAP_STR("/messages.json");
+    KAP_AUTO_BUF struct kap_buf form = { 0 };
+    if (!kap_str_has_suffix(out->url, file))
+        return;
+    add_form_field(&form, "token", token);
+    out->next_url = out->url;
+    out->next_body = out->body;
+    out->url = kap_str(
+        kap_arena_printf(arena, "%.*s/receipts/cancel_by_tag/%s.json", (int)(out->url.n - file.n), out->url.p, tag));
+    out->body = kap_arena_str(arena, kap_buf_str(&form));
+}
+
+/* Continues with the message after any response to a cancellation, whose failure must not hold up the queue. */
+static bool continue_with_message(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena)
+{
+    if (out->next_url.n == 0)
+        return false;
+    out->url = out->next_url;
+    out->body = out->next_body;
+    out->next_url = out->next_body = KAP_STR("");
+    return true;
+}
+
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
@@ -113,6 +161,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, o->html ? html_escapes : NULL,
                                                          TEXT_CHARS, arena);
     const int priority = choose_priority(o, ev->level);
+    const char *tag = make_tag(o, env, ev, arena);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     add_form_field(&b, "device", o->device);
     if (o->html && !text.is_report)
@@ -123,6 +172,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     else
         add_form_field(&b, "priority", kap_str(kap_arena_printf(arena, "%d", priority)));
     add_form_field(&b, "sound", o->sound);
+    if (tag && priority == EMERGENCY)
+        add_form_field(&b, "tags", kap_str(tag));
     add_form_field(&b, "title", kap_cut(o->title, TITLE_CHARS, arena));
     add_form_field(&b, "token", kap_or(o->app_token, c->token));
     if (url.n <= URL_CHARS) /* A longer URL is omitted, because a cut one would not work. */
@@ -134,6 +185,9 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     const char **headers = KAP_ARENA_ARRAY(arena, const char *, 2);
     headers[0] = "Content-Type: application/x-www-form-urlencoded";
     ret->headers = headers;
+    /* The option `priority` may be a template, which has made the alert an emergency and not its recovery. */
+    if (tag && ev->level == KAP_LEVEL_OK && (o->emergency || o->priority.n))
+        prepend_cancellation(ret, tag, kap_or(o->app_token, c->token), arena);
     return KAP_OK;
 }
 
@@ -185,6 +239,7 @@ const struct kap_handler_type kap_handler_pushover = {
     .config_needs = required_keys,
     .tests = test_params,
     .build = build_request,
+    .amend = continue_with_message,
     .requires_message = true,
     .rules = response_rules,
     .error_member = "errors",
