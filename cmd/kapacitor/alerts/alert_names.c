@@ -289,6 +289,23 @@ static const char *find_longer_name(json_t *index, const char *words)
     return NULL;
 }
 
+/* Returns an array with the only alert whose name has `words` as its first words, or NULL if there is not just one. */
+static json_t *find_only_completion(json_t *index, const char *words)
+{
+    const size_t n = strlen(words);
+    const char *name;
+    json_t *alerts, *found = NULL;
+    json_object_foreach(index, name, alerts)
+    {
+        if (strncmp(name, words, n) != 0 || name[n] != ' ')
+            continue;
+        if (json_array_size(alerts) != 1 || (found && json_array_get(found, 0) != json_array_get(alerts, 0)))
+            return NULL;
+        found = alerts;
+    }
+    return found;
+}
+
 /* Reports that no alert has the name, or that several have it. Returns the exit code. */
 static int report_unresolved(json_t *index, const char *name)
 {
@@ -311,8 +328,10 @@ static int report_unresolved(json_t *index, const char *name)
     return kap_command_usage_error(what.p);
 }
 
-/* `all` is the index of all alerts, which is filled when it is first needed. */
-static int resolve_name(struct kap_client *c, const char *name, json_t *all, json_t *found, json_t *incidents)
+/* `all` is the index of all alerts, which is filled when it is first needed. With `completes`, the first words of a
+ * name suffice. */
+static int resolve_name(struct kap_client *c, const char *name, bool completes, json_t *all, json_t *found,
+                        json_t *incidents)
 {
     struct kap_error err;
     const char *slash = strchr(name, '/');
@@ -330,6 +349,8 @@ static int resolve_name(struct kap_client *c, const char *name, json_t *all, jso
     if (st == KAP_ENOTFOUND && index == all && fill_index(c, NULL, all, &err) != KAP_OK)
         return kap_program_report_error(&err);
     json_t *alerts = st == KAP_ENOTFOUND ? json_object_get(index, name) : NULL;
+    if (st == KAP_ENOTFOUND && !alerts && completes)
+        alerts = find_only_completion(index, name);
     const json_t *only = json_array_size(alerts) == 1 ? json_array_get(alerts, 0) : NULL;
     if (only)
         json_array_append_new(found, make_alert_name(kap_json_get_str(only, "topic"), kap_json_get_str(only, "id")));
@@ -345,7 +366,13 @@ int kap_alerts_resolve_names(struct kap_client *c, char **names, size_t n, json_
     json_t *index = json_object();
     int code = 0;
     for (size_t i = 0; i < n && code == 0; i++)
-        code = resolve_name(c, names[i], index, alerts, incidents);
+        code = resolve_name(c, names[i], false, index, alerts, incidents);
     json_decref(index);
     return code;
+}
+
+int kap_alerts_resolve_short_name(struct kap_client *c, const char *name, json_t *alerts, json_t *incidents)
+{
+    json_auto_t *index = json_object();
+    return resolve_name(c, name, true, index, alerts, incidents);
 }

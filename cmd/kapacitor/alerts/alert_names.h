@@ -30,6 +30,9 @@ enum kap_status kap_alerts_is_filter(struct kap_client *c, char **words, size_t 
  * title that only one alert has. Appends the IDs of incidents to `incidents`. Returns 0, or else reports the failure
  * and returns the exit code. */
 int kap_alerts_resolve_names(struct kap_client *c, char **names, size_t n, json_t *alerts, json_t *incidents);
+/* Does the same for one name, which may also be the first words of only one alert's name, such as "DiskFull" for
+ * "DiskFull on db1". That suits only commands that change nothing, as the user may mean an alert that has ended. */
+int kap_alerts_resolve_short_name(struct kap_client *c, const char *name, json_t *alerts, json_t *incidents);
 /* Returns KAP_OK if the server has an incident with this ID. */
 enum kap_status kap_alerts_probe_incident(struct kap_client *c, const char *id, struct kap_error *err);
 

@@ -445,7 +445,7 @@ static int explain_named_alert(struct kap_client *c, char *name)
 {
     json_auto_t *alerts = json_array();
     json_auto_t *incidents = json_array();
-    const int code = kap_alerts_resolve_names(c, &name, 1, alerts, incidents);
+    const int code = kap_alerts_resolve_short_name(c, name, alerts, incidents);
     const json_t *alert = json_array_get(alerts, 0);
     if (!alert)
         return code ? code : kap_command_usage_error("Must specify one of the alerts that 'incident show' lists");

@@ -213,6 +213,15 @@ class Names(unittest.TestCase):
             code, text = site.server.client('kapacitor', 'alert', verb, *name.split(), check=False)
             self.assertEqual((code, 'in quotes' in text), (2, True), text)
 
+    def test_why_accepts_the_rule_of_a_single_alert_and_an_action_does_not(self):
+        site = Site(self)
+        for rule, instance in ('ShopErrors', 'web1'), ('DiskFull', 'db1'), ('DiskFull', 'db2'):
+            site.post(rule, instance=instance)
+        wait_equal('the alerts', lambda: len(site.list_names()), 3)
+        self.assertEqual(site.run('alert', 'why', 'ShopErrors').splitlines()[0], site.run('alert', 'why', 'ShopErrors on web1').splitlines()[0])
+        for words in ('why', 'DiskFull'), ('why', 'Shop'), ('end', 'ShopErrors'):
+            self.assertEqual(site.server.client('kapacitor', 'alert', *words, check=False)[0], 2, words)
+
     def test_commands_accept_the_title_of_a_generated_id(self):
         site = Site(self)
         site.server.define('silent', "stream|from().groupBy('host')|deadman(0.0, 1s).topic('alertmanager')")
