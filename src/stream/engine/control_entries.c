@@ -15,6 +15,8 @@
 #define REPEAT_NS KAP_S
 /* From this excess of waiting time on, the input of a database is an overload. */
 #define OVERLOAD_WAIT_NS (2 * KAP_S)
+/* The longest time that a refused client needs to retry. Telegraf pauses for up to 60 s, and then awaits its flush. */
+#define LONGEST_RETRY_NS (70 * KAP_S)
 enum {
     SPANS = 32,           /* Spans for each subject. They cover at least the five minutes by which a task may lag. */
     SUBJECTS_MAX = 10000, /* Subjects for each kind. Beyond this number, the one that was added first is forgotten. */
@@ -322,6 +324,17 @@ void kap_engine_restore_control_entry(struct kap_engine *e, struct kap_control_e
     kap_unlock(&e->control_entries->lock);
 }
 
+/* Returns until when the condition of a span holds. Clients pause for longer with each refusal, whatever the response
+ * asks for, so a long overload lingers. That time joins no spans, or rare refusals would keep it going for ever. */
+static int64_t get_span_end(enum kap_control_entry_kind kind, struct span span)
+{
+    if (kind != KAP_CONTROL_ENTRY_WRITES_REFUSED)
+        return span.until_ns;
+    const int64_t latest_entry_ns = span.until_ns - lifetimes_ns[kind];
+    const int64_t retry_ns = KAP_MIN((latest_entry_ns - span.after_ns) / 10, LONGEST_RETRY_NS);
+    return KAP_MAX(span.until_ns, latest_entry_ns + retry_ns);
+}
+
 int64_t kap_engine_find_control_entry(struct kap_engine *e, struct kap_control_entry entry, int64_t until_ns)
 {
     int64_t latest_ns = 0;
@@ -331,7 +344,7 @@ int64_t kap_engine_find_control_entry(struct kap_engine *e, struct kap_control_e
     const struct history *h = find_history(e->control_entries, entry, false);
     for (size_t i = 0; h && i < SPANS; i++)
         if (h->spans[i].after_ns < until_ns)
-            latest_ns = KAP_MAX(latest_ns, h->spans[i].until_ns);
+            latest_ns = KAP_MAX(latest_ns, get_span_end(entry.kind, h->spans[i]));
     kap_unlock(&e->control_entries->lock);
     return KAP_MIN(latest_ns, until_ns);
 }

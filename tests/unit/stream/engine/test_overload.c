@@ -245,6 +245,20 @@ static void start_deadman_of_two_hosts(struct server *s)
     pass_minutes(s, 1);
 }
 
+TEST(after_a_long_overload_a_writer_has_over_a_minute_to_return)
+{
+    struct server s;
+    start_deadman_of_two_hosts(&s);
+    for (int minute = 0; minute < 20; minute++)
+        refuse_in_minute(&s, 60);
+    refuse_in_minute(&s, 50);
+    refuse_in_minute(&s, 0); /* The host b may pause for all of this minute. */
+    assert_int_equal(s.events, 0);
+    refuse_in_minute(&s, 0);
+    assert_int_equal(s.events, 1);
+    kap_engine_free(s.engine);
+}
+
 TEST(brief_refusals_that_keep_hiding_a_dead_host_are_a_critical_problem)
 {
     struct server s;
@@ -257,6 +271,18 @@ TEST(brief_refusals_that_keep_hiding_a_dead_host_are_a_critical_problem)
     refuse_in_minute(&s, 0);
     assert_int_equal(s.events, 1); /* b is dead */
     assert_false(kap_problem_is_open(KAP_PROBLEM_SILENT_HOSTS_HIDDEN, KAP_STR("t")));
+    kap_engine_free(s.engine);
+}
+
+TEST(brief_refusals_after_a_long_overload_are_a_critical_problem_too)
+{
+    struct server s;
+    start_deadman_of_two_hosts(&s);
+    for (int minute = 0; minute < 25; minute++)
+        refuse_in_minute(&s, minute < 20 ? 60 : 2);
+    assert_true(kap_problem_is_open(KAP_PROBLEM_SILENT_HOSTS_HIDDEN, KAP_STR("t")));
+    refuse_in_minute(&s, 0);
+    assert_int_equal(s.events, 1);
     kap_engine_free(s.engine);
 }
 
