@@ -139,6 +139,7 @@ DEADMAN = MEMORY + "|deadman(0.0, 5m).topic('ops')"
 AGE = 'unixNano(now()) - unixNano("time") > {}000000000'
 BY_STATE = ".period(5m).every(1m).groupBy('host', 'state')"
 SCRIPT_MISTAKES = [
+    (MEMORY + WINDOW + alert() + '.all().critReset(lambda: "used_percent" < 80)', 'one good point ends the level'),
     (query() + "|max('used')" + alert('"max" > 1'), 'which query() in line 2 does not pass on, did you mean "v"'),
     (query('mean(a), mean(b)') + alert('"mean_2" > 1'), 'it has mean, mean_1'),
     (query('100 - mean(idle)') + alert('"used" > 1'), 'it has mean'),
@@ -205,6 +206,8 @@ SCRIPT_MISTAKES = [
 ]
 # These resemble mistakes, and are none.
 SOUND_RULES = [
+    MEMORY + WINDOW + '|stateCount(lambda: "used_percent" < 80)' + alert() + '.all().critReset(lambda: "state_count" >= 3)',
+    MEMORY + LASTING.format('"used_percent"'),
     query('used AS v', '.period(10m).every(1m)') + LASTING.format('"v"'),
     query(rest='.period(10m).every(1m)') + LASTING.format('"v"').replace('.unit', '.acrossBatches().unit'),
     select('errors') + '.rare()' + WINDOW + "|count('v')" + alert('"count" > 100'),
@@ -341,6 +344,15 @@ class Rules(Scene):
         self.member.write(''.join(f'm v=1 {i}0\nm other=1 {i}5\n' for i in range(1, 11)), 'telegraf', precision='s')
         wait_for('there are more errors than points', lambda: '30 errors' in self.run_client('explain', 't'))
         self.assertRegex(self.run_client('status', code=5), r'alert2 has at least as many errors as inputs.*TaskFails')
+
+    def test_a_duration_that_is_shorter_than_the_pauses_of_its_sensor(self):
+        self.start()
+        now = int(time.time())
+        self.member.write('\n'.join(f'valve,host=a opening={100 * (i % 2)} {now - 60 * minutes}' for i, minutes in enumerate((170, 150, 90, 60, 20))), 'telegraf', precision='s')
+        self.member.get('/input/schema')  # This flushes the input log.
+        script = DBRP + select('valve') + LASTING.format('"opening"')
+        self.assertEqual(['grows only when a point arrives, about every 30m' in hint for hint in self.list_hints(script)], [True])
+        self.assertEqual(self.list_hints(script.replace('>= 5', '>= 120')), [])
 
     def test_a_query_that_runs_before_its_points_arrive_gets_an_offset(self):
         self.start()

@@ -70,6 +70,19 @@ static void check_reset(struct review *r, const struct flow *input, const struct
                         level->reset);
 }
 
+/* With all(), a batch has the lowest level of its points, so a reset does not wait for all of them. */
+static void check_reset_with_all(struct review *r, const struct flow *input, const struct level *level)
+{
+    const struct kap_expr *reset = get_condition(r, level->reset);
+    if (reset && review_find_call(r->node, "all") && r->node->parents[0]->edge == KAP_EDGE_BATCH &&
+        input->timing.max_points != 1 && !review_has_above(r, r->node, &kap_node_state_count) &&
+        !review_has_above(r, r->node, &kap_node_state_duration))
+        review_add_hint(r, reset, "limits",
+                        "all() does not apply to %s(), so one good point ends the level; to wait for several, "
+                        "count them with stateCount()",
+                        level->reset);
+}
+
 static void check_order(struct review *r, const struct level *level)
 {
     const struct kap_expr *condition = get_condition(r, level->condition);
@@ -208,6 +221,7 @@ void review_check_alert(struct review *r, const struct flow *input)
         if (!condition)
             continue;
         has_level = true;
+        check_reset_with_all(r, input, level);
         check_recovery(r, input, condition);
         check_age(r, input, condition);
         check_chained_alert(r, condition);

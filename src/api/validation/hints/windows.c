@@ -1,4 +1,4 @@
-/* Finds rules that wait for something which their windows, queries or barriers never give them (hints.h). */
+/* Finds rules that wait for something which their points, windows, queries or barriers never give them (hints.h). */
 #include "api/validation/hints/hints.h"
 
 #include "base/memory/mem.h"
@@ -27,6 +27,21 @@ static void check_state_limit(struct review *r, const struct timing *batch)
                         exceeds_points ? kap_arena_printf(r->arena, "%lld point%s", (long long)batch->max_points,
                                                           batch->max_points > 1 ? "s" : "")
                                        : review_format_duration(r, batch->period_ns));
+}
+
+/* --- States between points --- */
+
+/* A duration grows only with the points of its state. A sensor that reports only changes sends one for each state. */
+static void check_sparse_duration(struct review *r, const struct flow *input)
+{
+    const struct kap_tracking_config *c = r->node->config;
+    const double limit = kap_lookback_find_threshold(r->node, c->as);
+    const int64_t interval_ns = input->timing.is_raw ? flow_get_interval(input) : 0;
+    if (!c->counts_points && limit > 0 && limit * (double)c->unit_ns < (double)interval_ns && !review_has_hint(r))
+        review_add_hint(r, NULL, "intervals",
+                        "\"%.*s\" grows only when a point arrives, about every %s, so it reaches %g late or never; if "
+                        "only changes are reported, use a query() with groupBy(time(1m)) and fill('previous')",
+                        KAP_STR_ARG(c->as), review_format_duration(r, interval_ns), limit);
 }
 
 /* --- Windows without points --- */
@@ -85,10 +100,12 @@ static void check_deleting_barrier(struct review *r)
 void review_check_batches(struct review *r, const struct flow *input)
 {
     const struct kap_node_type *type = r->node->type;
-    if (type == &kap_node_state_duration || type == &kap_node_state_count)
+    if (type == &kap_node_state_duration || type == &kap_node_state_count) {
         check_state_limit(r, &input->timing);
-    else if (type == &kap_node_alert)
+        check_sparse_duration(r, input);
+    } else if (type == &kap_node_alert) {
         check_zero_count(r);
-    else if (type == &kap_node_barrier)
+    } else if (type == &kap_node_barrier) {
         check_deleting_barrier(r);
+    }
 }
