@@ -122,19 +122,22 @@ class Absences(Scene):
 
     def test_a_resolution_at_a_returning_member_counts_at_once_if_no_firing_post_can_be_that_old(self):
         leader, follower = self.start_cluster(('a', 'b'))
-        alert = {'labels': {'alertname': 'DiskFull'}, 'startsAt': format_time(time.time())}
-        self.assertEqual(leader.request('POST', '/api/v2/alerts', [{**alert, 'endsAt': format_time(time.time() + 240)}])[0], 200)
-        self.expect_levels('DiskFull', 'CRITICAL')
+        alerts = [{'labels': {'alertname': f'DiskFull{i}'}, 'startsAt': format_time(time.time())} for i in range(20)]
+        self.assertEqual(leader.request('POST', '/api/v2/alerts', [{**alert, 'endsAt': format_time(time.time() + 240)} for alert in alerts])[0], 200)
+        self.expect_levels('DiskFull', *['CRITICAL'] * len(alerts))
         wait_delivered(self.members)
         follower.kill(signal.SIGSTOP)
         time.sleep(12)
-        connection = follower.connect(60)
-        self.addCleanup(connection.close)
-        connection.request('POST', '/api/v2/alerts', json.dumps([{**alert, 'endsAt': format_time(time.time())}]))
+        connections = [follower.connect(60) for _ in alerts]
+        for alert, connection in zip(alerts, connections):  # They arrive at different points within a tick of the kernel's clock.
+            self.addCleanup(connection.close)
+            connection.request('POST', '/api/v2/alerts', json.dumps([{**alert, 'endsAt': format_time(time.time())}]))
+            time.sleep(0.003)
+        time.sleep(1.5)
         follower.kill(signal.SIGCONT)
-        self.assertEqual(connection.getresponse().status, 200)
+        self.assertEqual({connection.getresponse().status for connection in connections}, {200})
         self.wait_until_quiet()
-        self.assertEqual(self.list_levels('DiskFull'), ['CRITICAL', 'OK'])
+        self.assertEqual(self.list_levels('DiskFull').count('OK'), len(alerts))
 
     def test_requests_that_have_waited_at_a_frozen_member_count_from_their_arrival(self):
         leader, follower, _ = self.start_cluster()

@@ -288,7 +288,10 @@ static bool check_required_members(struct kap_request *rq, const json_t *alerts)
 static void submit_alerts(const struct kap_api *api, struct admission *limits, json_t *alerts, int64_t delay_ns,
                           struct kap_buf *errors)
 {
-    const int64_t now_ns = kap_clock_wall(api->clock) - delay_ns;
+    /* The kernel measures the delay in ticks. If the arrival were dated too early, a resolution that ends at the moment
+     * of its sending would count as a firing post. */
+    const int64_t longest_tick_ns = 10 * KAP_MS;
+    const int64_t now_ns = kap_clock_wall(api->clock) - KAP_MAX(delay_ns - longest_tick_ns, 0);
     struct kap_error err;
     bool has_leader = true;
     for (size_t i = 0; i < json_array_size(alerts); i++) {
