@@ -20,7 +20,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, Failed, Member, requires, wait_equal, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, Failed, Member, requires, soak_only, wait_equal, wait_for  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 from prometheus_site import Prometheus  # noqa: E402
 from telegraf import Host  # noqa: E402
@@ -103,6 +103,11 @@ class Tutorials(TutorialReader):
 
     def test_cluster_of_three(self):
         self.follow('cluster.md')
+
+    @soak_only
+    def test_coming_from_prometheus(self):
+        """`Move` follows this page too, but needs its present steps, which the previous manual lacks."""
+        self.follow('prometheus.md')
 
     def test_the_http_api(self):
         self.follow('../guides/api.md')

@@ -35,14 +35,17 @@ class PreviousManual(unittest.TestCase):
             assert old in file.read_text(), f'{name} does not contain "{old}"'
             file.write_text(file.read_text().replace(old, new))
 
-    def run_command(self, *command):
-        self.assertEqual(subprocess.run(command, cwd=self.root, env=os.environ | {'KAP_SEED': '1'}, check=False).returncode, 0)
+    def run_command(self, *command, **variables):
+        self.assertEqual(subprocess.run(command, cwd=self.root, env=os.environ | {'KAP_SEED': '1'} | variables, check=False).returncode, 0)
 
-    def run_part(self, name):
-        self.run_command(sys.executable, 'tests/e2e/parts.py', 'run', BUILD, BUILD, name)
+    def run_part(self, name, **variables):
+        self.run_command(sys.executable, 'tests/e2e/parts.py', 'run', BUILD, BUILD, name, **variables)
 
-    def test_the_tutorials_and_the_example_site(self):
-        self.run_part('tutorials')
+    def test_the_tutorials(self):
+        self.run_part('tutorials.Tutorials', KAP_SOAK='1')
+
+    def test_the_example_site(self):
+        self.run_part('tutorials.ExampleSite')
 
     def test_the_recipes(self):
         self.run_part('recipes')
