@@ -63,6 +63,7 @@ sources += files(
     'table/receivers.c',
     'table/reconcile.c',
     'table/rows.c',
+    'table/slots.c',
     'table/sources.c',
     'table/table.c',
     'table/threads.c',

@@ -5,7 +5,7 @@
  * replicated log delivers it once, with retries, and before the recovery. The destination's notification log entry
  * records only that it was queued, because a service that refuses it must still get the recovery.
  *
- * Several rows share one *incident* at the service if they have the same event ID, or are in one group (groups.h). It
+ * Several rows share one *incident* at the service if they are in one slot (slots.h). It
  * is acknowledged when all of them are. The service cannot undo that. So when an acknowledgement ends, or another alert
  * joins, the handler resolves the incident and triggers a new one: see kap_topics_needs_new_incident(). It does the
  * same for a further page to a contact, which the service would merge into the open incident. */
@@ -68,42 +68,11 @@ bool kap_nflog_is_acknowledged(struct kap_topics *ts, const struct kap_active_al
 
 /* --- The rows of an incident --- */
 
-/* The notification log entries that share an incident, with their rows. The owner frees `v`. */
-struct incident {
-    struct kap_group_member *v;
-    size_t n, cap;
-};
-
-static void add_entries(struct incident *in, struct kap_active_alert *o, const struct kap_nflog_entry *r)
-{
-    for (size_t i = 0; i < o->nflog_count; i++) {
-        if (!kap_nflog_share_incident(&o->nflog[i], r))
-            continue;
-        KAP_GROW(in->v, in->cap, in->n + 1);
-        in->v[in->n++] = (struct kap_group_member){ o, &o->nflog[i] };
-    }
-}
-
-/* Returns the incident of the row's entry. The service has one for an address and a key, whichever rows and handlers
- * report it. That includes an ended row, whose recovery may be due or have been refused. */
-static struct incident find_incident(const struct kap_topics *ts, struct kap_active_alert *o,
-                                     const struct kap_nflog_entry *r)
-{
-    const struct kap_str id = kap_state_id(o->state);
-    struct kap_active_alert *other;
-    struct incident ret = { 0 };
-    add_entries(&ret, o, r);
-    for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));)
-        if (other != o && kap_str_eq(kap_state_id(other->state), id))
-            add_entries(&ret, other, r);
-    return ret;
-}
-
 /* Returns whether all open alerts that the incident was sent are acknowledged. */
-static bool are_all_acknowledged(struct kap_topics *ts, const struct incident *in, int64_t wall_ns)
+static bool are_all_acknowledged(struct kap_topics *ts, const struct kap_slot *in, int64_t wall_ns)
 {
     for (size_t i = 0; i < in->n; i++) {
-        const struct kap_group_member *m = &in->v[i];
+        const struct kap_slot_member *m = &in->v[i];
         if (kap_nflog_may_be_open(m->entry) && m->alert->level != KAP_LEVEL_OK &&
             !kap_nflog_is_acknowledged(ts, m->alert, m->entry, wall_ns))
             return false;
@@ -112,7 +81,7 @@ static bool are_all_acknowledged(struct kap_topics *ts, const struct incident *i
 }
 
 /* An acknowledgement waits for pending notifications, because it would replace one that is being retried. */
-static bool has_pending(const struct incident *in)
+static bool has_pending(const struct kap_slot *in)
 {
     for (size_t i = 0; i < in->n; i++)
         if (kap_nflog_is_pending(in->v[i].entry))
@@ -121,11 +90,11 @@ static bool has_pending(const struct incident *in)
 }
 
 /* Records in all rows that their incident is being sent the acknowledgement. The caller logs the change of `own`. */
-static void mark_acknowledged(struct kap_topics *ts, const struct incident *in, const struct kap_active_alert *own,
+static void mark_acknowledged(struct kap_topics *ts, const struct kap_slot *in, const struct kap_active_alert *own,
                               struct kap_effects *effects)
 {
     for (size_t i = 0; i < in->n; i++) {
-        const struct kap_group_member *m = &in->v[i];
+        const struct kap_slot_member *m = &in->v[i];
         if (!kap_nflog_may_be_open(m->entry) || m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED)
             continue;
         kap_nflog_set_incident(m->entry, KAP_INCIDENT_ACKNOWLEDGED);
@@ -147,12 +116,12 @@ static bool is_in_doubt(const struct kap_nflog_entry *r)
 }
 
 /* A doubt of one alert about the incident holds for all. That alert may be muted, so another one has to page. */
-static void spread_doubt(struct kap_topics *ts, const struct incident *in, struct kap_effects *effects)
+static void spread_doubt(struct kap_topics *ts, const struct kap_slot *in, struct kap_effects *effects)
 {
     bool has_doubt = false;
     for (size_t i = 0; i < in->n; i++)
         has_doubt |= is_in_doubt(in->v[i].entry);
-    for (const struct kap_group_member *m = in->v; has_doubt && m < in->v + in->n; m++) {
+    for (const struct kap_slot_member *m = in->v; has_doubt && m < in->v + in->n; m++) {
         if (m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED || is_in_doubt(m->entry) || !kap_nflog_is_open(m->entry) ||
             (kap_nflog_is_pending(m->entry) && m->entry->incident == KAP_INCIDENT_STALE))
             continue;
@@ -166,11 +135,11 @@ static void spread_doubt(struct kap_topics *ts, const struct incident *in, struc
 
 /* Returns an open member for the acknowledgement to name, or NULL if the service needs none. It needs one as long as it
  * pages for any alert, which may have ended: the incident stays open for the others. */
-static const struct kap_group_member *find_member_to_report(const struct kap_due_group *g)
+static const struct kap_slot_member *find_member_to_report(const struct kap_due_group *g)
 {
-    const struct kap_group_member *open = NULL;
+    const struct kap_slot_member *open = NULL;
     bool is_paging = false;
-    for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
+    for (const struct kap_slot_member *m = g->members; m < g->members + g->n; m++) {
         if (!kap_nflog_may_be_open(m->entry))
             continue;
         is_paging |= m->entry->incident != KAP_INCIDENT_ACKNOWLEDGED;
@@ -182,7 +151,7 @@ static const struct kap_group_member *find_member_to_report(const struct kap_due
 }
 
 /* The event lists one alert, whose labels select the destination if the handler's options are templates. */
-static void send_group_acknowledgement(const struct kap_due_group *g, const struct kap_group_member *m)
+static void send_group_acknowledgement(const struct kap_due_group *g, const struct kap_slot_member *m)
 {
     char id[KAP_GROUP_ID_BYTES];
     const struct kap_row_name name = { kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
@@ -200,12 +169,12 @@ static void send_group_acknowledgement(const struct kap_due_group *g, const stru
 
 void kap_acknowledgement_prepare_group(const struct kap_due_group *g)
 {
-    spread_doubt(g->ts, &(struct incident){ .v = g->members, .n = g->n }, g->effects);
+    spread_doubt(g->ts, &(struct kap_slot){ .v = g->members, .n = g->n }, g->effects);
 }
 
 bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g)
 {
-    const struct incident in = { .v = g->members, .n = g->n };
+    const struct kap_slot in = { .v = g->members, .n = g->n };
     if (!g->h || !kap_handler_takes_acknowledgements(g->h) || !are_all_acknowledged(g->ts, &in, g->now_ns))
         return true;
     /* The alerts of a pending message may have ended, and so have left the group. */
@@ -214,7 +183,7 @@ bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g)
     const struct kap_row_name name = { kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
     if (has_pending(&in) || (driver->has_pending && driver->has_pending(driver->ctx, name)))
         return false;
-    const struct kap_group_member *m = find_member_to_report(g);
+    const struct kap_slot_member *m = find_member_to_report(g);
     if (m) {
         mark_acknowledged(g->ts, &in, NULL, g->effects);
         send_group_acknowledgement(g, m);
@@ -227,13 +196,10 @@ bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g)
 /* Queues the acknowledgement for the entry's destination, once all rows of its incident are acknowledged. */
 static void send_acknowledgement(struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
-    const struct incident in = find_incident(v->ts, v->alert, r);
-    const bool sends = !has_pending(&in) && are_all_acknowledged(v->ts, &in, v->now_ns);
-    if (sends)
-        mark_acknowledged(v->ts, &in, v->alert, v->effects);
-    kap_free(in.v);
-    if (!sends)
+    KAP_AUTO_SLOT struct kap_slot in = kap_slot_find(v->ts, v->alert, kap_state_id(v->alert->state), r);
+    if (has_pending(&in) || !are_all_acknowledged(v->ts, &in, v->now_ns))
         return;
+    mark_acknowledged(v->ts, &in, v->alert, v->effects);
     struct kap_event *shown = kap_reconcile_get_representative(v), *ev = kap_event_derive(shown, shown->topic);
     ev->level = ev->previous = ev->level_before = get_open_level(v->alert, r);
     ev->nth = KAP_NTH_ACKNOWLEDGEMENT;
@@ -295,9 +261,8 @@ void kap_acknowledgement_prepare(struct kap_reconcile *v)
         if (!is_in_doubt(r) || r->result == KAP_RESULT_REFUSED || v->alert->is_ended || !r->destination.options ||
             kap_nflog_is_grouped(v->alert, r) || !kap_nflog_has_incidents(v->ts, r, NULL))
             continue;
-        const struct incident in = find_incident(v->ts, v->alert, r);
+        KAP_AUTO_SLOT struct kap_slot in = kap_slot_find(v->ts, v->alert, kap_state_id(v->alert->state), r);
         spread_doubt(v->ts, &in, v->effects);
-        kap_free(in.v);
     }
 }
 
@@ -329,8 +294,8 @@ void kap_incident_note_result(struct kap_topics *ts, struct kap_active_alert *o,
                               const struct kap_notification_result *n)
 {
     const bool is_acknowledgement = n->tag == KAP_TAG_ACKNOWLEDGEMENT, is_success = n->result == KAP_RESULT_SENT;
-    const struct incident in = find_incident(ts, o, r);
-    for (const struct kap_group_member *m = in.v; m < in.v + in.n; m++) {
+    KAP_AUTO_SLOT struct kap_slot in = kap_slot_find(ts, o, kap_state_id(o->state), r);
+    for (const struct kap_slot_member *m = in.v; m < in.v + in.n; m++) {
         const bool is_open = m->alert->level != KAP_LEVEL_OK && kap_nflog_is_open(m->entry);
         if (m->entry == r)
             continue;
@@ -343,14 +308,12 @@ void kap_incident_note_result(struct kap_topics *ts, struct kap_active_alert *o,
             kap_nflog_doubt_acknowledgement(m->entry);
         if (!is_acknowledgement && is_success && r->incident == KAP_INCIDENT_PAGING)
             kap_nflog_note_new_incident(m->entry);
-        if (is_open && !is_acknowledgement && is_success && n->level == KAP_LEVEL_OK &&
-            !kap_rows_are_mirrors(ts, o, m->alert))
+        if (!is_acknowledgement && is_success && n->level == KAP_LEVEL_OK && kap_slot_is_holder(ts, o, m))
             kap_nflog_make_due_again(m->entry);
         m->alert->has_unlogged_change |= ts->table.is_leader && (m->entry->incident != before.incident ||
                                                                  m->entry->is_due_again != before.is_due_again);
         kap_row_note_change(ts, m->alert);
     }
-    kap_free(in.v);
 }
 
 /* --- Paging again --- */
@@ -358,26 +321,25 @@ void kap_incident_note_result(struct kap_topics *ts, struct kap_active_alert *o,
 /* The recent page of a topic's handler also counts for a contact at the same address, as both are about one event. */
 void kap_incident_prepare_page(struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
-    const struct incident in = find_incident(v->ts, v->alert, r);
+    KAP_AUTO_SLOT struct kap_slot in = kap_slot_find(v->ts, v->alert, kap_state_id(v->alert->state), r);
     bool has_paged = false;
     assert(in.n > 0); /* The incident includes `r`. */
-    for (const struct kap_group_member *m = in.v; m < in.v + in.n; m++)
+    for (const struct kap_slot_member *m = in.v; m < in.v + in.n; m++)
         has_paged |= kap_nflog_is_open(m->entry) && kap_nflog_get_open_levels(m->entry) &&
                      (kap_is_contact(kap_sym_str(m->entry->handler)) ||
                       m->entry->queued_ns < v->now_ns - KAP_RECENT_PAGE_NS);
-    for (const struct kap_group_member *m = in.v; has_paged && m < in.v + in.n; m++) {
+    for (const struct kap_slot_member *m = in.v; has_paged && m < in.v + in.n; m++) {
         if (!kap_nflog_is_open(m->entry) || m->entry->incident != KAP_INCIDENT_PAGING)
             continue;
         kap_nflog_set_incident(m->entry, KAP_INCIDENT_STALE);
         if (m->alert != v->alert)
             kap_effects_add_change(v->ts, v->effects, m->alert);
     }
-    kap_free(in.v);
 }
 
 /* Returns whether the incident is as good as acknowledged for this row. An alert without data may have kept it open
  * for weeks, and we do not learn whether somebody has acknowledged it at the service. */
-static bool pages_nobody(const struct kap_group_member *m)
+static bool pages_nobody(const struct kap_slot_member *m)
 {
     return m->entry->incident != KAP_INCIDENT_PAGING ||
            (m->entry->confirmed_level != KAP_LEVEL_OK && kap_no_data_get_start(m->alert));
@@ -385,10 +347,10 @@ static bool pages_nobody(const struct kap_group_member *m)
 
 /* Returns whether the service regards the incident as acknowledged. An alert that it has accepted since the
  * acknowledgement has replaced the incident, for the other rows too. */
-static bool is_acknowledged_at_service(const struct incident *in)
+static bool is_acknowledged_at_service(const struct kap_slot *in)
 {
     bool has_stopped = false, was_replaced = false;
-    for (const struct kap_group_member *m = in->v; m < in->v + in->n; m++) {
+    for (const struct kap_slot_member *m = in->v; m < in->v + in->n; m++) {
         if (is_in_doubt(m->entry) || m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED)
             return true;
         const bool is_surely_open = m->alert->level != KAP_LEVEL_OK && !m->entry->is_due_again &&
@@ -402,10 +364,10 @@ static bool is_acknowledged_at_service(const struct incident *in)
 
 /* Returns whether the incident has an open alert for which somebody has to be paged. An alert without data has paged
  * before, so it counts only if we have acknowledged it at the service since. */
-static bool needs_page(struct kap_topics *ts, const struct incident *in, int64_t wall_ns)
+static bool needs_page(struct kap_topics *ts, const struct kap_slot *in, int64_t wall_ns)
 {
     for (size_t i = 0; i < in->n; i++) {
-        const struct kap_group_member *m = &in->v[i];
+        const struct kap_slot_member *m = &in->v[i];
         /* A follower that sends for the leader may still have an acknowledgement that the leader has ended. And an
          * alert that has ended while its page waited is paged all the same. */
         const bool is_stale = m->entry->incident == KAP_INCIDENT_STALE;
@@ -420,20 +382,20 @@ static bool needs_page(struct kap_topics *ts, const struct incident *in, int64_t
 }
 
 /* Returns the incident that the handler's event goes to. It is empty if the table does not have the alert. */
-static struct incident find_incident_of_event(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
+static struct kap_slot find_incident_of_event(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
 {
-    struct incident ret = { 0 };
+    struct kap_slot ret = { 0 };
     if (kap_event_is_group(ev)) {
         /* The index of the groups is of no use here, since a new leader delivers events before it has built that. */
         const struct kap_nflog_entry group = { .destination.address = kap_group_parse_address(ev->id) };
         struct kap_active_alert *o;
         for (size_t at = 0; (o = kap_table_next(&ts->table.by_alert, &at));)
-            add_entries(&ret, o, &group);
+            kap_slot_add_row(&ret, o, &group);
         return ret;
     }
     struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
     const struct kap_nflog_entry *latest = o ? kap_nflog_find_latest(o, handler) : NULL;
-    return latest ? find_incident(ts, o, latest) : ret;
+    return latest ? kap_slot_find(ts, o, ev->id, latest) : ret;
 }
 
 bool kap_topics_needs_new_incident(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
@@ -441,10 +403,9 @@ bool kap_topics_needs_new_incident(struct kap_topics *ts, const struct kap_event
     if (!ts || ev->level == KAP_LEVEL_OK || ev->nth == KAP_NTH_ACKNOWLEDGEMENT)
         return false;
     kap_lock(&ts->lock);
-    const struct incident in = find_incident_of_event(ts, ev, handler);
+    KAP_AUTO_SLOT struct kap_slot in = find_incident_of_event(ts, ev, handler);
     const bool ret = is_acknowledged_at_service(&in) && needs_page(ts, &in, kap_clock_wall(ts->opts.clock));
     kap_unlock(&ts->lock);
-    kap_free(in.v);
     return ret;
 }
 
@@ -454,7 +415,7 @@ bool kap_topics_opens_incident(struct kap_topics *ts, const struct kap_event *ev
     if (!ts || ev->level == KAP_LEVEL_OK)
         return false;
     kap_lock(&ts->lock);
-    const struct incident in = find_incident_of_event(ts, ev, handler);
+    KAP_AUTO_SLOT struct kap_slot in = find_incident_of_event(ts, ev, handler);
     bool is_open = false;
     for (size_t i = 0; i < in.n; i++) {
         const struct kap_nflog_entry *r = in.v[i].entry;
@@ -464,6 +425,5 @@ bool kap_topics_opens_incident(struct kap_topics *ts, const struct kap_event *ev
         is_open |= r->confirmed_level != KAP_LEVEL_OK && (kap_nflog_is_open(r) || (is_own && kap_nflog_is_pending(r)));
     }
     kap_unlock(&ts->lock);
-    kap_free(in.v);
     return !is_open;
 }

@@ -67,7 +67,7 @@ static bool may_be_open_there(const struct kap_nflog_entry *r)
 static bool is_to_be_repeated(const struct kap_due_group *g)
 {
     int64_t sent_ns = 0;
-    for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++)
+    for (const struct kap_slot_member *m = g->members; m < g->members + g->n; m++)
         if (kap_nflog_is_open(m->entry))
             sent_ns = KAP_MAX(sent_ns, m->entry->queued_ns);
     return g->h && g->h->rules.repeat_ns && sent_ns && g->now_ns - sent_ns >= g->h->rules.repeat_ns;
@@ -78,7 +78,7 @@ static bool is_to_be_repeated(const struct kap_due_group *g)
 static bool may_have_news(const struct kap_due_group *g)
 {
     bool has_news = false;
-    for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
+    for (const struct kap_slot_member *m = g->members; m < g->members + g->n; m++) {
         if (!g->h && kap_nflog_is_pending(m->entry))
             return false;
         has_news |= kap_group_member_has_news(m);
@@ -130,7 +130,7 @@ static enum role find_ended_role(const struct flush *f, struct kap_reconcile *v,
 /* Finds the role of member `i`, and adds it to the totals in `f`. */
 static void assign_role(struct flush *f, size_t i)
 {
-    const struct kap_group_member *m = &f->g->members[i];
+    const struct kap_slot_member *m = &f->g->members[i];
     struct kap_reconcile v = { .ts = f->g->ts, .alert = m->alert, .now_ns = f->g->now_ns };
     const enum role role = m->alert->level != KAP_LEVEL_OK ? find_open_role(f, &v) : find_ended_role(f, &v, m->entry);
     const enum kap_level level = m->alert->level, sent = kap_nflog_get_handled_level(m->entry);
@@ -181,7 +181,7 @@ static struct kap_event *read_event(struct kap_topics *ts, const struct kap_acti
 }
 
 /* Stores the members that the message lists in `ret`, those with news first, and returns their number. */
-static size_t list_members(const struct flush *f, struct kap_group_member *ret)
+static size_t list_members(const struct flush *f, struct kap_slot_member *ret)
 {
     size_t n = 0;
     for (int pass = 0; pass < 2; pass++)
@@ -193,7 +193,7 @@ static size_t list_members(const struct flush *f, struct kap_group_member *ret)
 }
 
 /* Returns the group event for as many of the `n` listed members as fit. The caller owns it. */
-static struct kap_event *make_event(const struct flush *f, const struct kap_group_member *listed, size_t n)
+static struct kap_event *make_event(const struct flush *f, const struct kap_slot_member *listed, size_t n)
 {
     const struct kap_due_group *g = f->g;
     char id[KAP_GROUP_ID_BYTES];
@@ -233,7 +233,7 @@ static void add_reason(const struct flush *f, struct kap_event *ev)
 }
 
 /* Records that the member is listed in the queued message `ev`. */
-static void record_sent(const struct kap_due_group *g, const struct kap_group_member *m, const struct kap_event *ev)
+static void record_sent(const struct kap_due_group *g, const struct kap_slot_member *m, const struct kap_event *ev)
 {
     const struct kap_reconcile v = { .ts = g->ts, .alert = m->alert, .now_ns = g->now_ns };
     kap_due_record_request(&v, m->entry, g->h, m->alert->level, kap_notification_tag(ev->time_ns, ev->level, ev->nth));
@@ -246,7 +246,7 @@ static void send_message(const struct flush *f)
 {
     const struct kap_due_group *g = f->g;
     KAP_AUTO_BUF struct kap_buf handler = { 0 };
-    KAP_AUTO_FREE struct kap_group_member *listed = KAP_ARRAY(struct kap_group_member, g->n);
+    KAP_AUTO_FREE struct kap_slot_member *listed = KAP_ARRAY(struct kap_slot_member, g->n);
     struct kap_event *ev = make_event(f, listed, list_members(f, listed));
     add_reason(f, ev);
     for (size_t i = 0; i < ev->nrows; i++) {
@@ -266,7 +266,7 @@ static void send_message(const struct flush *f)
 static void update_unlisted(const struct flush *f, bool sends)
 {
     for (size_t i = 0; i < f->g->n; i++) {
-        const struct kap_group_member *m = &f->g->members[i];
+        const struct kap_slot_member *m = &f->g->members[i];
         const enum role role = f->roles[i];
         if (role == SKIPPED || (!sends && (role == ENDED || role == BRIEF)))
             kap_nflog_note_skipped(m->entry, m->alert->level);
@@ -284,7 +284,7 @@ static void update_unlisted(const struct flush *f, bool sends)
 /* Returns whether the destination has an open alert that no message may list yet (absence.h). */
 static bool has_deferred_open_alert(const struct kap_due_group *g)
 {
-    for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
+    for (const struct kap_slot_member *m = g->members; m < g->members + g->n; m++) {
         const struct kap_reconcile v = { .ts = g->ts, .alert = m->alert, .now_ns = g->now_ns };
         if (m->alert->level != KAP_LEVEL_OK && kap_nflog_is_open(m->entry) && kap_absence_defers_row(&v))
             return true;

@@ -184,14 +184,14 @@ int64_t kap_groups_get_deadline(const struct kap_topics *ts)
 }
 
 /* Returns whether the row still belongs to its group, because it is open or its recovery was not sent yet. */
-static bool is_member(const struct kap_group_member *m)
+static bool is_member(const struct kap_slot_member *m)
 {
     return m->alert->level != KAP_LEVEL_OK || kap_group_member_has_news(m);
 }
 
 /* Adds the member to its group in the index, and creates the group if necessary. `h` is NULL if the handler was
  * removed. */
-static void index_member(struct kap_topics *ts, const struct kap_group_member *m, const struct kap_handler *h)
+static void index_member(struct kap_topics *ts, const struct kap_slot_member *m, const struct kap_handler *h)
 {
     const struct kap_group_key key = { m->alert->topic->name, m->entry->handler, m->entry->destination.address };
     const int64_t wait_ns = h ? h->rules.group.wait_ns : 0;
@@ -345,7 +345,7 @@ void kap_groups_reconcile_row(struct kap_reconcile *v)
         join_group(v, h);
     }
     for (size_t i = 0; i < o->nflog_count; i++) {
-        const struct kap_group_member m = { o, &o->nflog[i] };
+        const struct kap_slot_member m = { o, &o->nflog[i] };
         if (kap_nflog_is_grouped(o, m.entry) && is_member(&m))
             index_member(v->ts, &m, find_grouping_handler(o->topic, m.entry->handler));
     }
@@ -355,7 +355,7 @@ void kap_groups_index_open_incidents(struct kap_reconcile *v)
 {
     struct kap_active_alert *o = v->alert;
     for (size_t i = 0; i < o->nflog_count && o->level != KAP_LEVEL_OK; i++) {
-        const struct kap_group_member m = { o, &o->nflog[i] };
+        const struct kap_slot_member m = { o, &o->nflog[i] };
         if (kap_nflog_is_open(m.entry) && kap_nflog_is_grouped(o, m.entry))
             index_member(v->ts, &m, find_grouping_handler(o->topic, m.entry->handler));
     }
@@ -373,7 +373,7 @@ static void collect_members(struct group *g, struct kap_due_group *ret)
     ret->n = 0;
     for (size_t at = 0; kap_map_next(g->ids, &at, &id, NULL);) {
         const struct kap_state *st = t ? kap_state_find(t, id) : NULL;
-        struct kap_group_member m = { .alert = st ? st->active_alert : NULL };
+        struct kap_slot_member m = { .alert = st ? st->active_alert : NULL };
         m.entry = m.alert ? kap_nflog_find(m.alert, g->key.handler, g->key.address) : NULL;
         if (!m.entry || !is_member(&m) || !kap_nflog_is_grouped(m.alert, m.entry)) {
             (void)kap_map_del(g->ids, id);
@@ -396,7 +396,7 @@ static int64_t find_tick(int64_t first_ns, int64_t interval_ns, int64_t from_ns)
 static int64_t compute_due_time(const struct group *g, const struct kap_due_group *due)
 {
     int64_t began_ns = due->now_ns, news_ns = began_ns, sent_ns = 0;
-    for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
+    for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++) {
         began_ns = KAP_MIN(began_ns, m->alert->timestamps.began_ns);
         /* The message of an uncertain entry may have been lost, but not if it was refused. */
         if (!kap_nflog_is_uncertain(m->entry) || m->entry->result == KAP_RESULT_REFUSED)
@@ -411,7 +411,7 @@ static int64_t compute_due_time(const struct group *g, const struct kap_due_grou
 
 static bool has_ended_member(const struct kap_due_group *due)
 {
-    for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++)
+    for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++)
         if (m->alert->level == KAP_LEVEL_OK)
             return true;
     return false;
@@ -420,7 +420,7 @@ static bool has_ended_member(const struct kap_due_group *due)
 /* Returns whether a member has news that a message must not list yet (absence.h). */
 static bool has_deferred_news(const struct kap_due_group *due)
 {
-    for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
+    for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++) {
         const struct kap_reconcile v = { .ts = due->ts, .alert = m->alert, .now_ns = due->now_ns };
         if (kap_group_member_has_news(m) && kap_absence_defers_row(&v))
             return true;
@@ -433,7 +433,7 @@ size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct 
     struct group *g = kap_heap_peek(&ts->table.group_timers);
     assert(g && get_wake_time(g) <= now_ns);
     const size_t n = kap_map_len(g->ids);
-    KAP_AUTO_FREE struct kap_group_member *members = KAP_ARRAY(struct kap_group_member, n + 1);
+    KAP_AUTO_FREE struct kap_slot_member *members = KAP_ARRAY(struct kap_slot_member, n + 1);
     struct kap_due_group due = { .ts = ts, .effects = effects, .key = g->key, .members = members, .now_ns = now_ns };
     collect_members(g, &due);
     kap_acknowledgement_prepare_group(&due);

@@ -8,7 +8,7 @@
 #define KAP_ALERTS_STATE_GROUPS_H
 
 #include "alerts/state/grouping/group_event.h"
-#include "alerts/state/table/table_internal.h"
+#include "alerts/state/table/slots.h"
 
 /* Size of the event ID of a group's message, with its terminating NUL. */
 enum { KAP_GROUP_ID_BYTES = sizeof KAP_GROUP_ID_PREFIX + 16 };
@@ -18,11 +18,6 @@ struct kap_group_key {
     const struct kap_sym *topic, *handler;
     /* Hash of the handler, its destination and the group's labels. The members' entries have it as their address. */
     uint64_t address;
-};
-
-struct kap_group_member {
-    struct kap_active_alert *alert;
-    struct kap_nflog_entry *entry;
 };
 
 /* --- groups.c: members and timers --- */
@@ -64,7 +59,7 @@ struct kap_due_group {
     struct kap_group_key key;
     /* The group's handler, or NULL if no handler has this destination any more. */
     struct kap_handler *h;
-    struct kap_group_member *members;
+    struct kap_slot_member *members;
     size_t n;
     /* Wall-clock time at which the group was due, and the present time. */
     int64_t due_ns, now_ns;
@@ -90,7 +85,7 @@ static inline bool kap_group_entry_has_news(const struct kap_active_alert *o, co
     return !kap_nflog_has_level(r, o->level) || (o->level == KAP_LEVEL_OK && r->queued_ns < o->timestamps.began_ns);
 }
 
-static inline bool kap_group_member_has_news(const struct kap_group_member *m)
+static inline bool kap_group_member_has_news(const struct kap_slot_member *m)
 {
     return kap_group_entry_has_news(m->alert, m->entry);
 }

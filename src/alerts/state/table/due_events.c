@@ -7,6 +7,7 @@
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/lifecycle/retirements.h"
 #include "alerts/state/table/incident_keys.h"
+#include "alerts/state/table/slots.h"
 
 static bool is_muted_or_off(const struct kap_new_event *e, const struct kap_handler *h)
 {
@@ -33,8 +34,8 @@ static bool takes_unrecorded_event(struct kap_new_event *e, struct kap_handler *
     if (!kap_handler_is_pinned(h))
         return true;
     const struct kap_nflog_entry unsent = { .destination = kap_due_get_destination(&e->row, h) };
-    return !kap_due_is_open_elsewhere(e->row.ts, e->row.alert, ev->id, &unsent) &&
-           !kap_incident_key_is_taken(e->row.ts, ev->id, h);
+    return !kap_slot_find_holder(e->row.ts, e->row.alert, ev->id, &unsent) &&
+           !kap_incident_key_is_taken(e->row.ts, NULL, ev->id, h);
 }
 
 /* Returns whether the event of one source would misreport an open row that has several. An incident is sent the events
@@ -112,10 +113,8 @@ enum kap_request kap_due_decide_repetition(struct kap_new_event *e, struct kap_h
     if (!kap_due_is_candidate(v->ts, h, v->event) || h->type->internal || (kap_handler_is_pinned(h) && v->alert) ||
         v->event->is_quiet || kap_handler_has_groups(h))
         return KAP_REQUEST_NONE;
-    struct kap_nflog_pass pass = { 0 };
-    struct kap_nflog_entry *r = v->alert ? kap_due_get_entry(v, &pass, h,
-                                                             !kap_due_can_omit_entry(v->alert, h, v->event, false))
-                                         : NULL;
+    const bool needs_entry = v->alert && !kap_due_can_omit_entry(v->alert, h, v->event, false);
+    struct kap_nflog_entry *r = v->alert ? kap_due_get_entry(v, &(struct kap_nflog_pass){ 0 }, h, needs_entry) : NULL;
     /* The replicated log leaves out a handler that has the event pending, so that request's result still counts. */
     if (!r || (kap_nflog_is_pending(r) && r->requested_level == v->event->level))
         return !is_muted_or_off(e, h) && kap_topic_matches_event(e->topic, h, v->event) ? KAP_REQUEST_SEND

@@ -65,10 +65,16 @@ static int64_t get_reminder_pause(struct kap_reconcile *v, const struct kap_nflo
 
 /* --- Step 2: whether it lacks that --- */
 
+/* Returns a hash of the handler's definition and of its service's configuration, or 0 if `h` is NULL. */
+static uint32_t get_handler_version(const struct kap_handler *h)
+{
+    return h ? h->version ^ kap_service_get_version(h->type) : 0;
+}
+
 bool kap_due_is_refusal_final(const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     return r->result == KAP_RESULT_REFUSED &&
-           (!h || (kap_due_get_handler_version(h) == r->handler_version && h->replaces_ns <= r->queued_ns &&
+           (!h || (get_handler_version(h) == r->handler_version && h->replaces_ns <= r->queued_ns &&
                    kap_service_get_retry_time(h->type) <= r->queued_ns));
 }
 
@@ -148,9 +154,8 @@ enum kap_request kap_due_derive_request(struct kap_reconcile *v, const struct ka
         return KAP_REQUEST_NONE;
     const enum kap_level level = get_level_to_send(v, h);
     if (level == KAP_LEVEL_OK && (!h || kap_handler_is_pinned(h))) {
-        if (kap_recovery_must_wait(v, r, h))
-            return KAP_REQUEST_WAIT;
-        return kap_recovery_is_needless(v, r, h) || is_excluded(v, r, h, level) ? KAP_REQUEST_SKIP : KAP_REQUEST_SEND;
+        const enum kap_request request = kap_due_derive_recovery(v, r, h);
+        return request == KAP_REQUEST_SEND && is_excluded(v, r, h, level) ? KAP_REQUEST_SKIP : request;
     }
     if (is_held_back(v, h, level))
         return KAP_REQUEST_WAIT;
@@ -160,6 +165,31 @@ enum kap_request kap_due_derive_request(struct kap_reconcile *v, const struct ka
     const bool has_level = !wanted.sends_anyway && r->is_skipped && !r->is_due_again && kap_nflog_is_open(r) &&
                            kap_nflog_get_expected_level(r) == level;
     return has_level || is_excluded(v, r, h, level) ? KAP_REQUEST_SKIP : KAP_REQUEST_SEND;
+}
+
+/* Returns the event of the worst open source that the handler matches, if the row has several and the destination lacks
+ * that one, or NULL. Teams may share an event ID, and each have a handler for its own hosts. The caller owns the event.
+ */
+static struct kap_event *find_lacking_source(struct kap_reconcile *v, const struct kap_nflog_entry *r,
+                                             struct kap_handler *h, bool is_reminder)
+{
+    const struct kap_active_alert *o = v->alert;
+    struct kap_event *worst = NULL;
+    for (const struct kap_alert_source *s = o->sources; o->nsources > 1 && s < o->sources + o->nsources; s++) {
+        struct kap_event *ev = s->level > (worst ? worst->level : KAP_LEVEL_OK)
+                                   ? kap_alert_source_decode_event(v->ts, o, s)
+                                   : NULL;
+        if (!ev)
+            continue;
+        ev->level = s->level;
+        ev->previous = ev->level_before = KAP_LEVEL_OK;
+        const bool matches = kap_due_is_candidate(v->ts, h, ev) && kap_topic_matches_event(o->topic, h, ev);
+        kap_event_unref(matches ? worst : ev);
+        worst = matches ? ev : worst;
+    }
+    if (worst && !is_reminder && !kap_nflog_is_uncertain(r) && kap_nflog_get_expected_level(r) == worst->level)
+        kap_event_unref(KAP_STEAL(worst));
+    return worst;
 }
 
 /* A reminder waits while the alert's rule cannot be evaluated, and stays due, so that a short outage does not cost a
@@ -176,7 +206,7 @@ void kap_due_update_destination(struct kap_reconcile *v, struct kap_nflog_entry 
     }
     const enum kap_request request = kap_due_derive_request(v, r, h, wanted);
     struct kap_event *own = request == KAP_REQUEST_SKIP && level != KAP_LEVEL_OK
-                                ? kap_due_find_lacking_source(v, r, h, wanted.sends_anyway)
+                                ? find_lacking_source(v, r, h, wanted.sends_anyway)
                                 : NULL;
     if (request == KAP_REQUEST_SEND || own)
         kap_due_send(v, r, h, own);
@@ -191,11 +221,6 @@ void kap_due_update_destination(struct kap_reconcile *v, struct kap_nflog_entry 
 
 /* --- Making the request --- */
 
-uint32_t kap_due_get_handler_version(const struct kap_handler *h)
-{
-    return h ? h->version ^ kap_service_get_version(h->type) : 0;
-}
-
 void kap_due_record_request(const struct kap_reconcile *v, struct kap_nflog_entry *r, const struct kap_handler *h,
                             enum kap_level level, uint32_t tag)
 {
@@ -206,7 +231,7 @@ void kap_due_record_request(const struct kap_reconcile *v, struct kap_nflog_entr
                                     : KAP_CAUSE_FORMER_DESTINATION);
     r->queued_ns = v->now_ns;
     r->tag = tag;
-    r->handler_version = kap_due_get_handler_version(h);
+    r->handler_version = get_handler_version(h);
     if (h && h->type->internal)
         kap_nflog_note_arrival(r, level);
 }

@@ -45,13 +45,6 @@ enum kap_request kap_due_derive_request(struct kap_reconcile *v, const struct ka
 /* Takes all three steps for one destination, and sets the row's timer for its next reminder. */
 void kap_due_update_destination(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h);
 
-/* --- due_reconcile.c --- */
-/* Returns the event of the worst open source that the handler matches, if the row has several and the destination lacks
- * that one, or NULL. Teams may share an event ID, and each have a handler for its own hosts. The caller owns the event.
- */
-struct kap_event *kap_due_find_lacking_source(struct kap_reconcile *v, const struct kap_nflog_entry *r,
-                                              struct kap_handler *h, bool is_reminder);
-
 /* --- nflog_lookup.c: the entry of a handler --- */
 /* Returns where the handler sends the alert. For a pinned handler with templates in its options, that depends on the
  * event. */
@@ -65,15 +58,9 @@ bool kap_due_can_omit_entry(const struct kap_active_alert *o, const struct kap_h
                             bool is_muted);
 
 /* --- due_recoveries.c: the recoveries of pinned destinations --- */
-/* Returns whether another alert with this event ID is open in the entry's incident. The service has one incident for an
- * event ID, whichever topics and tasks report it, so only the last row sends the recovery. `o` may be NULL. */
-bool kap_due_is_open_elsewhere(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str id,
-                               const struct kap_nflog_entry *r);
-/* Returns whether the recovery has to wait for a result, or for the end of a storm (storms.c). */
-bool kap_recovery_must_wait(struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h);
-/* Returns whether the destination has nothing to close, or gets its recovery in another way. */
-bool kap_recovery_is_needless(const struct kap_reconcile *v, const struct kap_nflog_entry *r,
-                              const struct kap_handler *h);
+/* Returns whether a destination that lacks the recovery has to wait, needs none from this row, or is sent it. */
+enum kap_request kap_due_derive_recovery(struct kap_reconcile *v, const struct kap_nflog_entry *r,
+                                         const struct kap_handler *h);
 /* Brings a pinned destination of an ended row up to date. */
 void kap_due_reconcile_recovery(struct kap_reconcile *v, struct kap_nflog_entry *r);
 

@@ -9,28 +9,6 @@
 #include "alerts/state/lifecycle/absence.h"
 #include "base/memory/mem.h"
 
-struct kap_event *kap_due_find_lacking_source(struct kap_reconcile *v, const struct kap_nflog_entry *r,
-                                              struct kap_handler *h, bool is_reminder)
-{
-    const struct kap_active_alert *o = v->alert;
-    struct kap_event *worst = NULL;
-    for (const struct kap_alert_source *s = o->sources; o->nsources > 1 && s < o->sources + o->nsources; s++) {
-        struct kap_event *ev = s->level > (worst ? worst->level : KAP_LEVEL_OK)
-                                   ? kap_alert_source_decode_event(v->ts, o, s)
-                                   : NULL;
-        if (!ev)
-            continue;
-        ev->level = s->level;
-        ev->previous = ev->level_before = KAP_LEVEL_OK;
-        const bool matches = kap_due_is_candidate(v->ts, h, ev) && kap_topic_matches_event(o->topic, h, ev);
-        kap_event_unref(matches ? worst : ev);
-        worst = matches ? ev : worst;
-    }
-    if (worst && !is_reminder && !kap_nflog_is_uncertain(r) && kap_nflog_get_expected_level(r) == worst->level)
-        kap_event_unref(KAP_STEAL(worst));
-    return worst;
-}
-
 /* A new handler catches up with an open alert, unless it gets every event and so waits for the next one. */
 static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pass, struct kap_handler *h)
 {

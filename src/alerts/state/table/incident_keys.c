@@ -4,8 +4,7 @@
 #include "alerts/notify/destination.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/table/encoding.h"
-#include "alerts/state/table/table_internal.h"
-#include "base/memory/mem.h"
+#include "alerts/state/table/slots.h"
 
 /* Returns the kind and the options of the entry's destination, or NULL if it is not pinned and its handler is gone. */
 static const struct kap_sym *get_definition(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
@@ -33,42 +32,6 @@ static bool may_use_key(const struct kap_nflog_entry *r)
     return kap_nflog_get_open_levels(r) || kap_nflog_is_pending(r);
 }
 
-/* A search among the entries of an event ID whose incidents may be open. */
-struct search {
-    const struct kap_topics *ts;
-    /* The entry that needs a key, and its definition. Both may be NULL. */
-    const struct kap_nflog_entry *own;
-    const struct kap_sym *definition;
-    /* Another entry with the same responders, or NULL. */
-    const struct kap_nflog_entry *sharer;
-    /* An entry with other responders has the plain key. */
-    bool is_plain_taken;
-};
-
-static void search_row(struct search *s, const struct kap_active_alert *o)
-{
-    for (size_t i = 0; i < o->nflog_count; i++) {
-        const struct kap_nflog_entry *r = &o->nflog[i];
-        if (r == s->own || !may_use_key(r) || kap_nflog_is_grouped(o, r))
-            continue;
-        if (s->own && r->destination.address == s->own->destination.address &&
-            kap_destinations_have_same_api_key(get_definition(o, r), s->definition))
-            s->sharer = r;
-        else
-            s->is_plain_taken |= has_plain_key(s->ts, o, r);
-    }
-}
-
-/* Searches the rows with this event ID that have a pinned destination, other than `except`. An ended one may
- * still be sending its recovery. */
-static void search_rows(struct search *s, struct kap_str id, const struct kap_active_alert *except)
-{
-    const struct kap_active_alert *o;
-    for (size_t at = 0; (o = kap_table_match(&s->ts->table.pinned, kap_str_hash(id), &at));)
-        if (o != except && kap_str_eq(kap_state_id(o->state), id))
-            search_row(s, o);
-}
-
 /* Returns a suffix that is the same on all members, and for each outage. */
 static uint32_t make_suffix(struct kap_str topic, const struct kap_handler *h)
 {
@@ -76,47 +39,45 @@ static uint32_t make_suffix(struct kap_str topic, const struct kap_handler *h)
     return (uint32_t)(mix_hash(mix_hash(place, kap_str_hash(h->id)), h->destination.address) >> 32) | 1;
 }
 
-void kap_incident_key_choose(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_nflog_entry *r,
+bool kap_incident_key_is_taken(const struct kap_topics *ts, struct kap_active_alert *o, struct kap_str id,
+                               const struct kap_handler *h)
+{
+    if (!h->type->has_account_wide_keys)
+        return false;
+    KAP_AUTO_SLOT struct kap_slot all = kap_slot_find(ts, o, id, NULL);
+    for (size_t i = 0; i < all.n; i++)
+        if (may_use_key(all.v[i].entry) && has_plain_key(ts, all.v[i].alert, all.v[i].entry))
+            return true;
+    return false;
+}
+
+void kap_incident_key_choose(const struct kap_topics *ts, struct kap_active_alert *o, struct kap_nflog_entry *r,
                              const struct kap_handler *h)
 {
     if (!h || !h->type->has_account_wide_keys || kap_handler_has_groups(h) || o->level == KAP_LEVEL_OK ||
         kap_nflog_get_key(r).suffix || may_use_key(r))
         return;
-    struct search s = { .ts = ts, .own = r, .definition = get_definition(o, r) };
-    search_row(&s, o);
-    search_rows(&s, kap_state_id(o->state), o);
-    const uint32_t suffix = s.sharer           ? kap_nflog_get_key(s.sharer).suffix
-                            : s.is_plain_taken ? make_suffix(kap_sym_str(o->topic->name), h)
-                                               : 0;
+    const struct kap_str id = kap_state_id(o->state);
+    uint32_t suffix = kap_incident_key_is_taken(ts, o, id, h) ? make_suffix(kap_sym_str(o->topic->name), h) : 0;
+    KAP_AUTO_SLOT struct kap_slot all = kap_slot_find(ts, o, id, NULL);
+    for (const struct kap_slot_member *m = all.v; m < all.v + all.n; m++)
+        if (may_use_key(m->entry) && m->entry->destination.address == r->destination.address &&
+            kap_destinations_have_same_api_key(get_definition(m->alert, m->entry), get_definition(o, r)))
+            suffix = kap_nflog_get_key(m->entry).suffix; /* The same responders share their key. */
     if (suffix)
         kap_nflog_set_key(r, (struct kap_incident_key){ .suffix = suffix });
-}
-
-bool kap_incident_key_is_taken(const struct kap_topics *ts, struct kap_str id, const struct kap_handler *h)
-{
-    struct search s = { .ts = ts };
-    if (h->type->has_account_wide_keys)
-        search_rows(&s, id, NULL);
-    return s.is_plain_taken;
 }
 
 void kap_incident_key_note_recovery(struct kap_topics *ts, const struct kap_active_alert *o,
                                     const struct kap_nflog_entry *closed)
 {
-    const struct kap_str id = kap_state_id(o->state);
-    struct kap_active_alert *other;
-    for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));) {
-        if (other->level == KAP_LEVEL_OK || !kap_str_eq(kap_state_id(other->state), id) ||
-            !has_plain_key(ts, o, closed))
+    KAP_AUTO_SLOT struct kap_slot all = kap_slot_find(ts, NULL, kap_state_id(o->state), NULL);
+    for (const struct kap_slot_member *m = all.v; m && m < all.v + all.n; m++) {
+        if (!kap_slot_is_holder(ts, o, m) || !has_plain_key(ts, o, closed) || !has_plain_key(ts, m->alert, m->entry))
             continue;
-        for (struct kap_nflog_entry *r = other->nflog; r < other->nflog + other->nflog_count; r++) {
-            if (other == o || !kap_nflog_is_open(r) || !has_plain_key(ts, other, r) ||
-                kap_rows_are_mirrors(ts, o, other))
-                continue;
-            kap_nflog_make_due_again(r);
-            other->has_unlogged_change = ts->table.is_leader;
-            kap_row_set_timer(ts, other, 0);
-        }
+        kap_nflog_make_due_again(m->entry);
+        m->alert->has_unlogged_change = ts->table.is_leader;
+        kap_row_set_timer(ts, m->alert, 0);
     }
 }
 

@@ -17,11 +17,12 @@ struct kap_active_alert;
 
 /* Chooses the key of the row's entry, unless it has one. Call it before a notification is recorded. `h` is NULL for a
  * former destination. */
-void kap_incident_key_choose(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_nflog_entry *r,
+void kap_incident_key_choose(const struct kap_topics *ts, struct kap_active_alert *o, struct kap_nflog_entry *r,
                              const struct kap_handler *h);
-/* Returns whether the handler's service may have an open incident with the plain key of this event ID, which a
- * recovery that belongs to no entry would close. */
-bool kap_incident_key_is_taken(const struct kap_topics *ts, struct kap_str id, const struct kap_handler *h);
+/* Returns whether the handler's service may have an open incident with the plain key of this event ID. The
+ * row `o`, which may be NULL, counts even if it has no pinned destination. */
+bool kap_incident_key_is_taken(const struct kap_topics *ts, struct kap_active_alert *o, struct kap_str id,
+                               const struct kap_handler *h);
 /* Returns the key for the delivery of an event. That is the plain one if `ts` is NULL. A recovery whose entry is gone,
  * as after a merge or for a dead letter, closes both keys that its handler may have used. Any thread may call it,
  * without the lock. */

@@ -27,12 +27,6 @@ struct kap_incident_key kap_nflog_get_key(const struct kap_nflog_entry *entry)
     return (struct kap_incident_key){ (uint32_t)bits, (bits & HAS_PLAIN_KEY_TOO) != 0 };
 }
 
-bool kap_nflog_share_incident(const struct kap_nflog_entry *a, const struct kap_nflog_entry *b)
-{
-    return a->destination.address == b->destination.address &&
-           kap_nflog_get_key(a).suffix == kap_nflog_get_key(b).suffix;
-}
-
 int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry)
 {
     return entry->queued_ns + entry->result_delay * RESULT_DELAY_UNIT_NS;

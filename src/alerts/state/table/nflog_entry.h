@@ -144,8 +144,6 @@ static inline bool kap_nflog_has_level(const struct kap_nflog_entry *entry, enum
 }
 
 struct kap_incident_key kap_nflog_get_key(const struct kap_nflog_entry *entry);
-/* Returns whether two entries with the same event ID stand for one incident at their service. */
-bool kap_nflog_share_incident(const struct kap_nflog_entry *a, const struct kap_nflog_entry *b);
 /* Returns when a contact's latest request got its final result. The time is rounded down to a tenth of a second, and is
  * at most 54 minutes after `queued_ns`. */
 int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry);

@@ -15,7 +15,7 @@
 #include "alerts/state/lifecycle/statements.h"
 #include "alerts/state/table/clock_steps.h"
 #include "alerts/state/table/encoding.h"
-#include "alerts/state/table/table_internal.h"
+#include "alerts/state/table/slots.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -363,7 +363,7 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
     if (how.have_they_sent)
         kap_groups_note_merge(ts, o, how.have_we_sent);
     if (o && (how.have_they_sent || how.have_we_sent))
-        kap_due_doubt_sharers(ts, o);
+        kap_slots_note_merge(ts, o);
     struct kap_active_alert *part; /* Another part of the alert may rely on this row's page. */
     for (size_t at = 0; o && (part = kap_row_next_of_alert(ts, o, &at));)
         kap_row_set_timer(ts, part, 0);

@@ -9,6 +9,7 @@
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/table/encoding.h"
+#include "alerts/state/table/slots.h"
 #include "base/logging/invariant.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -258,7 +259,7 @@ void kap_row_note_change(struct kap_topics *ts, struct kap_active_alert *o)
         if (o->nflog[i].cause == KAP_CAUSE_FORMER_DESTINATION && kap_nflog_is_pending(&o->nflog[i]))
             kap_alert_table_add_former(ts, &o->nflog[i], NULL);
     if (o->has_pinned && ts->table.is_leader)
-        kap_due_wake_sharers(ts, o);
+        kap_slots_wake_rows(ts, o);
     if (o->level != KAP_LEVEL_OK || kap_active_alert_has_due(o))
         remove_from_ended(&ts->table, o);
     else if (!o->is_ended)

@@ -229,22 +229,9 @@ enum kap_request kap_due_decide_event(struct kap_new_event *e, struct kap_handle
 enum kap_request kap_due_decide_repetition(struct kap_new_event *e, struct kap_handler *h);
 /* Ends the pending requests that the driver no longer has. */
 void kap_due_detect_lost_requests(struct kap_reconcile *v);
-/* Call this for a merged row. If it shares an incident with another row and one of them has ended, each side may have
- * closed that incident, or left it to an alert that has ended on the other side. */
-void kap_due_doubt_sharers(struct kap_topics *ts, struct kap_active_alert *o);
 /* Sends what is due to the handlers of the row's topic, and the recoveries that are due to contacts and former
  * destinations. */
 void kap_due_reconcile(struct kap_reconcile *v);
-/* Sets the timers of the rows that may share an incident or a page with this changed row, if one of the two has ended.
- * The recovery of one waits for the results of the other, and its pages may have stood for the other's. */
-void kap_due_wake_sharers(struct kap_topics *ts, const struct kap_active_alert *o);
-/* Returns whether `x` is `o`, or another row of its alert that only mirrors it, as in a topic to which it is published.
- */
-bool kap_rows_are_mirrors(const struct kap_topics *ts, const struct kap_active_alert *o,
-                          const struct kap_active_alert *x);
-/* Returns whether the entry's service has one incident for each event ID, which other rows may share. `h` may be NULL.
- */
-bool kap_nflog_has_incidents(const struct kap_topics *ts, const struct kap_nflog_entry *r, const struct kap_handler *h);
 /* Creates the notification log of a row with `is_nflog_assumed`, as if each handler had been sent `assumed_level`. */
 void kap_due_assume_nflog(struct kap_reconcile *v);
 /* Returns the entry for the present destination of a handler or contact, even after a rename or a change of address.
@@ -258,8 +245,6 @@ bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_le
 /* Returns whether the endpoint refused the entry's latest notification, and the handler was not changed since. `h` is
  * NULL if the handler no longer exists. */
 bool kap_due_is_refusal_final(const struct kap_nflog_entry *r, const struct kap_handler *h);
-/* Returns a hash of the handler's definition and of its service's configuration, or 0 if `h` is NULL. */
-uint32_t kap_due_get_handler_version(const struct kap_handler *h);
 /* Returns whether the destination lacks what it should have. A level that it has refused does not count, until the
  * handler or the configuration of its service changes. */
 bool kap_due_lacks(const struct kap_nflog_entry *r, const struct kap_handler *h, struct kap_wanted wanted);

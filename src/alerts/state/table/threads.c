@@ -12,14 +12,9 @@
 /* Returns the handler's entry, or NULL. It has several after a change of its channel, and then the newest counts. */
 static struct kap_nflog_entry *find_entry(const struct kap_active_alert *o, struct kap_str handler, uint64_t group)
 {
-    struct kap_nflog_entry *found = NULL;
-    for (size_t i = 0; o && i < o->nflog_count; i++) {
-        struct kap_nflog_entry *r = &o->nflog[i];
-        if (kap_str_eq(kap_sym_str(r->handler), handler) && (!group || group == r->destination.address) &&
-            (!found || r->queued_ns >= found->queued_ns))
-            found = r;
-    }
-    return found;
+    if (!o)
+        return NULL;
+    return group ? kap_nflog_find(o, kap_sym(handler), group) : kap_nflog_find_latest(o, handler);
 }
 
 bool kap_thread_set(struct kap_active_alert *alert, struct kap_str handler, uint64_t group, uint64_t thread)
