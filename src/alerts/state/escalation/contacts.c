@@ -8,8 +8,6 @@
 
 #define FAILING_NS (20 * KAP_S)        /* A contact counts as failed when all attempts have failed for this long. */
 #define FAILURE_EXPIRY_NS (60 * KAP_S) /* A failure is forgotten if no further attempt has failed for this long. */
-/* How often a row checks the page of another row that stands for its own, while that is not delivered yet. */
-#define SHARED_PAGE_POLL_NS (5 * KAP_S)
 /* How long a row waits for another row of its alert to page a contact that both are about to page. */
 #define SHARED_PAGE_WAIT_NS KAP_S
 /* The longest wait of a step for a queued page, which a rate limit or `call-interval` may hold back for an hour. */
@@ -172,7 +170,7 @@ static bool covers_turn(const struct kap_reconcile *v, const struct kap_nflog_en
 static enum kap_reach follow_shared_page(struct kap_reconcile *v, const struct kap_nflog_entry *page)
 {
     if (kap_nflog_is_pending(page)) /* The result of the page sets only the timer of its own row. */
-        kap_reconcile_again(v, v->now_ns + SHARED_PAGE_POLL_NS);
+        kap_reconcile_again(v, v->now_ns + KAP_ROW_POLL_NS);
     return get_reach(v, page);
 }
 

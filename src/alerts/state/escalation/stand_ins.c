@@ -13,8 +13,6 @@
 
 #include <assert.h>
 
-/* How often a problem is checked until a stand-in has accepted it. Changes in other topics set no timer of its row. */
-#define POLL_NS (5 * KAP_S)
 /* A stand-in counts as failed when its attempts have failed for this long. */
 #define FAILING_NS (20 * KAP_S)
 /* How long a new leader waits before it chooses for an earlier problem. After a start, the tasks and the load directory
@@ -398,6 +396,6 @@ void kap_stand_ins_reconcile(struct kap_reconcile *v)
                             v->now_ns < leads_since_ns + LOADING_NS;
     if (!is_muted && !is_loading && nworking == 0 && nfailed < STAND_INS_MAX)
         add_stand_in(v);
-    if (!has_arrived)
-        kap_reconcile_again(v, v->now_ns + POLL_NS);
+    if (!has_arrived) /* Changes in other topics set no timer of this row. */
+        kap_reconcile_again(v, v->now_ns + KAP_ROW_POLL_NS);
 }

@@ -7,6 +7,7 @@
 #include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/evaluators.h"
+#include "alerts/state/table/clock_steps.h"
 #include "alerts/state/table/table_internal.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -16,8 +17,6 @@
 
 /* How much later than the first sender a second one may notice that a posted alert has ended. */
 #define SENDER_LAG_NS (15 * KAP_S)
-/* Times from two clocks prove an order only if they differ by more than this. */
-#define CLOCK_MARGIN_NS (2 * KAP_S)
 /* The clocks of two members differ by at most this much (cluster_clock.h), so a later time stems from a wrong clock. */
 #define CLOCK_SKEW_MAX_NS KAP_MINUTE
 /* A sender posts a resolution within this time after the end that it states. */
@@ -27,7 +26,7 @@ enum { REMEMBERED_CLOSES_MAX = 10000 }; /* Further closes during one absence are
 
 static bool is_clearly_before(int64_t a_ns, int64_t b_ns)
 {
-    return a_ns < b_ns && (uint64_t)b_ns - (uint64_t)a_ns > CLOCK_MARGIN_NS;
+    return a_ns < b_ns && (uint64_t)b_ns - (uint64_t)a_ns > KAP_CLOCK_MARGIN_NS;
 }
 
 /* Returns when the row's latest post or its end has arrived. Returns 0 if a wrong clock has put that in the future, as

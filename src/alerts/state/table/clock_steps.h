@@ -7,8 +7,13 @@
 #ifndef KAP_ALERTS_STATE_CLOCK_STEPS_H
 #define KAP_ALERTS_STATE_CLOCK_STEPS_H
 
+#include "base/time/duration.h"
+
 #include <stdbool.h>
 #include <stdint.h>
+
+/* Times from two clocks prove an order only if they differ by more than this. */
+#define KAP_CLOCK_MARGIN_NS (2 * KAP_S)
 
 struct kap_active_alert;
 struct kap_topics;

@@ -202,7 +202,7 @@ void kap_due_update_destination(struct kap_reconcile *v, struct kap_nflog_entry 
     if (wanted.sends_anyway && level != KAP_LEVEL_OK &&
         kap_evaluations_have_expired(v->ts, v->alert, kap_reconcile_get_latest(v))) {
         wanted.sends_anyway = false;
-        kap_reconcile_again(v, v->now_ns + KAP_MIN(pause_ns, 10 * KAP_S));
+        kap_reconcile_again(v, v->now_ns + KAP_MIN(pause_ns, KAP_ROW_POLL_NS));
     }
     const enum kap_request request = kap_due_derive_request(v, r, h, wanted);
     struct kap_event *own = request == KAP_REQUEST_SKIP && level != KAP_LEVEL_OK

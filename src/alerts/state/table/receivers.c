@@ -4,12 +4,11 @@
 
 #include "alerts/notify/destination.h"
 #include "alerts/state/grouping/groups.h"
+#include "alerts/state/table/clock_steps.h"
 #include "alerts/state/table/encoding.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
-/* By how much the clock of the member that makes a call may be ahead of that of the leader. */
-#define CLOCK_SLACK_NS (2 * KAP_S)
 /* This long after a link was made, the result of its message is recorded for all its alerts or for none. */
 #define RECORDING_NS (4 * KAP_S)
 
@@ -179,7 +178,7 @@ bool kap_nflog_was_in_message(const struct kap_nflog_entry *r, int64_t made_ns)
     if (kap_nflog_is_pending(r))
         return r->queued_ns < made_ns;
     return r->result == KAP_RESULT_SENT && r->queued_ns < made_ns + KAP_S &&
-           kap_nflog_get_result_time(r) >= made_ns - CLOCK_SLACK_NS;
+           kap_nflog_get_result_time(r) >= made_ns - KAP_CLOCK_MARGIN_NS;
 }
 
 /* Flags for the facts that the notification logs have about an alert and one message to a contact. */

@@ -20,9 +20,7 @@
 
 /* How often silences and schedules are checked for changes while any row is open. */
 #define DEFINITION_POLL_NS (250 * KAP_MS)
-/* The time in which the sweep visits all rows. It leaves out a row whose timer fires within the slack. */
-#define SWEEP_NS (25 * KAP_S)
-#define SWEEP_SLACK_NS (5 * KAP_S)
+#define SWEEP_NS (25 * KAP_S) /* The time in which the sweep visits all rows. */
 enum {
     /* Number of rows that are reconciled before the driver gets to do other work. */
     BATCH_ROWS = 1000,
@@ -409,7 +407,7 @@ static void on_silence_changed(void *ctx, struct kap_str topic, struct kap_str i
 }
 
 /* Sets the timers of the rows whose turn in the sweep has come, so that a whole pass takes SWEEP_NS. A row whose timer
- * is about to fire keeps it, as that may be waiting for an inhibitor or another row. */
+ * is about to fire keeps it, as it may be polling, or waiting for an inhibitor. */
 static void sweep_rows(struct kap_topics *ts, int64_t wall_ns)
 {
     struct kap_alert_table *table = &ts->table;
@@ -421,7 +419,7 @@ static void sweep_rows(struct kap_topics *ts, int64_t wall_ns)
         struct kap_active_alert *o = kap_table_next(&table->by_alert, &table->sweep.position);
         table->sweep.nvisited++;
         table->sweep.is_complete = !o;
-        if (!o || !may_have_work(o) || (o->timer_slot && o->wake_ns <= wall_ns + SWEEP_SLACK_NS))
+        if (!o || !may_have_work(o) || (o->timer_slot && o->wake_ns <= wall_ns + KAP_ROW_POLL_NS))
             continue;
         move_timer(ts, o, wall_ns);
         o->is_swept = true;

@@ -323,6 +323,7 @@ void kap_storm_reconcile(struct kap_reconcile *v, bool has_changed);
 void kap_storm_index(struct kap_topics *ts, struct kap_active_alert *o, uint32_t key);
 
 /* --- reconcile.c: timers, the context of reconciling, and effects --- */
+#define KAP_ROW_POLL_NS (5 * KAP_S) /* How often a row looks for a change that does not set its timer. */
 /* Sets the row's timer to the wall-clock time `at_ns`, unless it fires earlier already. The time 0 means at once. It
  * does nothing on a follower. */
 void kap_row_set_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns);
