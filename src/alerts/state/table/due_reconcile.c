@@ -30,11 +30,17 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
     /* An internal handler gets no event again after a merge, because `aggregate` would count that event twice. */
     if (h->type->internal && kap_nflog_is_uncertain(r))
         kap_nflog_note_skipped(r, kap_nflog_get_handled_level(r));
-    /* A restart forgets that the handler was replaced, after which the refusal of its request must not be final. */
-    if (r->result == KAP_RESULT_REFUSED ? !kap_due_is_refusal_final(r, h)
-                                        : kap_nflog_is_pending(r) && h->replaces_ns > r->queued_ns)
-        r->handler_version = 0;
     kap_due_update_destination(v, r, h);
+}
+
+/* A restart forgets that a handler was replaced, after which the refusal of an earlier request must not be final. */
+static void note_replaced_handler(const struct kap_active_alert *o, struct kap_nflog_entry *r)
+{
+    const bool is_refused = r->result == KAP_RESULT_REFUSED;
+    const struct kap_handler *h = is_refused || kap_nflog_is_pending(r) ? kap_topic_find_handler(o->topic, r->handler)
+                                                                        : NULL;
+    if (h && (is_refused ? !kap_due_is_refusal_final(r, h) : h->replaces_ns > r->queued_ns))
+        r->handler_version = 0;
 }
 
 /* A request is missing in the next leader's outbox if its log entry was lost, or was made on the other side of a
@@ -77,6 +83,7 @@ void kap_due_reconcile(struct kap_reconcile *v)
     for (size_t i = o->nflog_count; i-- > 0;) {
         struct kap_nflog_entry *r = &o->nflog[i];
         const bool pinned = r->destination.options || kap_is_contact(kap_sym_str(r->handler));
+        note_replaced_handler(o, r);
         if (pinned && o->level == KAP_LEVEL_OK && !kap_nflog_has_level(r, KAP_LEVEL_OK) && !kap_nflog_is_grouped(o, r))
             kap_due_reconcile_recovery(v, r);
         else if (!pinned && is_obsolete(o, r))

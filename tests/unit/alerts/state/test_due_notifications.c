@@ -843,6 +843,22 @@ WORLD_TEST(a_disabled_task_inhibits_nothing)
     assert_true(listed(leader(w), row_of("t", "a")).is_inhibited);
 }
 
+WORLD_TEST(a_restart_does_not_forget_that_a_pager_was_replaced_before_it_refused_the_recovery)
+{
+    add_handler(w, "pager", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    w->is_stalled = true;
+    raise_level(w, KAP_LEVEL_OK);
+    add_handler(w, "pager", "");
+    restart(w, w->leader);
+    w->is_stalled = false;
+    w->refusing = "pager";
+    settle(w);
+    SENT(w, "pager:CRITICAL pager:OK pager:OK");
+    change_leader(w);
+    SENT(w, "");
+}
+
 WORLD_TEST(a_restart_does_not_forget_that_a_handler_was_replaced_before_its_refusal)
 {
     w->is_stalled = true;

@@ -543,10 +543,10 @@ TEST(random_histories)
 }
 
 /* A contact refuses a recovery, and its alert returns at once. A handler is corrected after it has refused the level that its former
- * address had. */
+ * address had. A pager is replaced while its recovery waits, and the leader restarts. */
 TEST(histories_that_lost_a_notification)
 {
-    static const uint64_t seeds[] = { 27100341, 27104407 };
+    static const uint64_t seeds[] = { 27100341, 27104407, 5640 };
     for (size_t i = 0; i < KAP_COUNT(seeds); i++) {
         struct kap_random random;
         kap_random_seed(&random, seeds[i]);
