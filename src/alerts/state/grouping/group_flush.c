@@ -102,12 +102,13 @@ static bool has_moved(const struct flush *f, struct kap_reconcile *v)
     return address != f->g->key.address && kap_nflog_find(v->alert, f->g->key.handler, address);
 }
 
-static enum role find_open_role(const struct flush *f, struct kap_reconcile *v)
+static enum role find_open_role(const struct flush *f, struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
     struct kap_handler *h = f->g->h;
     if (!h || h->disabled || !f->is_on || kap_rule_is_stopped(v->ts, v->alert->rule) ||
         kap_reconcile_get_representative(v)->is_internal_only || kap_absence_defers_row(v) ||
-        !kap_due_matches(v, h, KAP_LEVEL_OK) || has_moved(f, v))
+        !kap_due_matches(v, h, KAP_LEVEL_OK) || has_moved(f, v) ||
+        (!r->queued_ns && kap_groups_has_former_incident(v, h)))
         return WITHHELD;
     if (!kap_due_is_muted(h, kap_reconcile_get_mutes(v)))
         return FIRING;
@@ -132,7 +133,8 @@ static void assign_role(struct flush *f, size_t i)
 {
     const struct kap_slot_member *m = &f->g->members[i];
     struct kap_reconcile v = { .ts = f->g->ts, .alert = m->alert, .now_ns = f->g->now_ns };
-    const enum role role = m->alert->level != KAP_LEVEL_OK ? find_open_role(f, &v) : find_ended_role(f, &v, m->entry);
+    const enum role role = m->alert->level != KAP_LEVEL_OK ? find_open_role(f, &v, m->entry)
+                                                           : find_ended_role(f, &v, m->entry);
     const enum kap_level level = m->alert->level, sent = kap_nflog_get_handled_level(m->entry);
     if (role == FIRING && !f->may_repeat)
         f->may_repeat = !kap_evaluations_have_expired(v.ts, m->alert, kap_reconcile_get_representative(&v));

@@ -82,10 +82,15 @@ static bool needs_own_incident(const struct kap_handler *h, const struct kap_eve
            is_group_label(&h->rules.group, ev, kap_sym_c("alertname"));
 }
 
+static uint64_t find_address(const struct kap_handler *h, struct kap_str handler_id, const struct kap_event *ev)
+{
+    const uint64_t address = hash_group(h, handler_id, ev);
+    return needs_own_incident(h, ev) ? mix_hash(address, kap_str_hash(ev->id)) : address;
+}
+
 uint64_t kap_group_find_address(const struct kap_handler *h, const struct kap_event *ev)
 {
-    const uint64_t address = hash_group(h, h->id, ev);
-    return needs_own_incident(h, ev) ? mix_hash(address, kap_str_hash(ev->id)) : address;
+    return find_address(h, h->id, ev);
 }
 
 struct kap_str kap_group_write_id(uint64_t address, char out[KAP_GROUP_ID_BYTES])
@@ -292,6 +297,28 @@ static void adopt_renamed_entry(struct kap_reconcile *v, const struct kap_handle
     }
 }
 
+/* Returns whether the entry is open under another handler ID, and has the same pinned destination as the handler. */
+static bool is_twin_entry(const struct kap_nflog_entry *r, const struct kap_handler *h)
+{
+    return h && h->destination.options && r->destination.options == h->destination.options && r->handler != h->name &&
+           kap_nflog_is_open(r);
+}
+
+/* That incident gets nothing but its recovery, so a higher level, a reminder or a doubt needs a new one. */
+bool kap_groups_has_former_incident(struct kap_reconcile *v, const struct kap_handler *h)
+{
+    const struct kap_active_alert *o = v->alert;
+    for (const struct kap_nflog_entry *r = o->nflog; r < o->nflog + o->nflog_count; r++) {
+        if (!is_twin_entry(r, h) || kap_topic_find_handler(o->topic, r->handler) || r->confirmed_level < o->level ||
+            kap_nflog_is_uncertain(r) || r->incident != KAP_INCIDENT_PAGING ||
+            (h->rules.repeat_ns && v->now_ns - r->queued_ns >= h->rules.repeat_ns))
+            continue;
+        if (find_address(h, kap_sym_str(r->handler), kap_reconcile_get_representative(v)) == r->destination.address)
+            return true;
+    }
+    return false;
+}
+
 static bool has_entry_without_handler(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
@@ -395,7 +422,7 @@ static int64_t find_tick(int64_t first_ns, int64_t interval_ns, int64_t from_ns)
  * leader. */
 static int64_t compute_due_time(const struct group *g, const struct kap_due_group *due)
 {
-    int64_t began_ns = due->now_ns, news_ns = began_ns, sent_ns = 0;
+    int64_t began_ns = due->now_ns, news_ns = began_ns, sent_ns = 0, earliest_ns = 0;
     for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++) {
         began_ns = KAP_MIN(began_ns, m->alert->timestamps.began_ns);
         /* The message of an uncertain entry may have been lost, but not if it was refused. */
@@ -403,10 +430,14 @@ static int64_t compute_due_time(const struct group *g, const struct kap_due_grou
             sent_ns = KAP_MAX(sent_ns, m->entry->queued_ns);
         if (kap_group_member_has_news(m))
             news_ns = KAP_MIN(news_ns, kap_alert_timestamps_latest(&m->alert->timestamps));
+        for (size_t i = 0; i < m->alert->nflog_count; i++)
+            if (is_twin_entry(&m->alert->nflog[i], due->h)) /* A renamed handler has both IDs for a moment. */
+                earliest_ns = due->now_ns + FORMER_INTERVAL_NS;
     }
     if (sent_ns && due->h && due->h->rules.repeat_ns && news_ns - sent_ns > due->h->rules.repeat_ns)
         news_ns = sent_ns + due->h->rules.repeat_ns;
-    return sent_ns ? find_tick(sent_ns + g->interval_ns, g->interval_ns, news_ns) : began_ns + g->wait_ns;
+    return sent_ns ? find_tick(sent_ns + g->interval_ns, g->interval_ns, news_ns)
+                   : KAP_MAX(began_ns + g->wait_ns, earliest_ns);
 }
 
 static bool has_ended_member(const struct kap_due_group *due)

@@ -37,6 +37,9 @@ void kap_groups_reconcile_row(struct kap_reconcile *v);
 /* Adds a row that is not reconciled yet to the groups whose destinations have it as open. Otherwise the end of their
  * other alerts would resolve these groups. */
 void kap_groups_index_open_incidents(struct kap_reconcile *v);
+/* Returns whether the row's incident from before a rename of the handler still pages for it. A message of the handler's
+ * own group would open a second one. */
+bool kap_groups_has_former_incident(struct kap_reconcile *v, const struct kap_handler *h);
 /* Returns the wall-clock time at which the first group is due, or INT64_MAX if there is no group. */
 int64_t kap_groups_get_deadline(const struct kap_topics *ts);
 /* Processes the first group, which must be due: sends its message if one is needed, and sets its next timer. All rows

@@ -208,6 +208,71 @@ WORLD_TEST(a_renamed_handler_sends_the_end_that_was_owed)
     SENT(w, "chat:OK(-x -y)");
 }
 
+/* The registry stores the new ID before it removes the old one. */
+static void rename_pager(struct world *w, const char *from, const char *to, const char *rules)
+{
+    define(w, "t", to, "pager", "pager", rules);
+    undefine(w, "t", from);
+}
+
+WORLD_TEST(a_renamed_pager_does_not_page_again_and_closes_its_incident)
+{
+    begin_group(w, "pager", GROUP);
+    const struct kap_sym *incident = w->last.id;
+    rename_pager(w, "pager", "second", GROUP);
+    advance(w, 2 * INTERVAL_NS);
+    rename_pager(w, "second", "third", GROUP);
+    change_leader(w);
+    raise_each(w, "x", KAP_LEVEL_WARNING);
+    raise_each(w, "y", KAP_LEVEL_OK);
+    advance(w, 2 * INTERVAL_NS);
+    SENT(w, "");
+    UNREACHED(w, "");
+    raise_each(w, "x", KAP_LEVEL_OK);
+    advance(w, 2 * INTERVAL_NS);
+    SENT(w, "pager:OK(-x)");
+    assert_ptr_equal(w->last.id, incident);
+}
+
+WORLD_TEST(a_renamed_pager_pages_for_a_new_or_worse_alert_and_for_a_reminder)
+{
+    add_handler(w, "pager", GROUP);
+    raise_each(w, "xy", KAP_LEVEL_WARNING);
+    advance(w, KAP_MINUTE);
+    SENT(w, "pager:WARNING(x y)");
+    rename_pager(w, "pager", "second", GROUP ", repeat: 1h");
+    raise_each(w, "z", KAP_LEVEL_WARNING);
+    advance(w, KAP_MINUTE);
+    SENT(w, "pager:WARNING(z)");
+    raise_each(w, "x", KAP_LEVEL_CRITICAL);
+    advance(w, INTERVAL_NS);
+    SENT(w, "pager:CRITICAL(x z)");
+    advance(w, KAP_HOUR - INTERVAL_NS + KAP_MINUTE);
+    SENT(w, "pager:CRITICAL(x y z)");
+}
+
+WORLD_TEST(a_renamed_pager_pages_when_an_acknowledgement_ends)
+{
+    begin_group(w, "duty", GROUP);
+    acknowledge(w, row_of("t", "x"), "ann", (struct kap_silence_alert){ 0 });
+    acknowledge(w, row_of("t", "y"), "ann", (struct kap_silence_alert){ 0 });
+    advance(w, KAP_MINUTE);
+    SENT(w, "duty:acknowledged(x)");
+    define(w, "t", "second", "duty", "duty", GROUP);
+    undefine(w, "t", "duty");
+    drop_silence(w, "t-y");
+    advance(w, INTERVAL_NS);
+    SENT(w, "duty:CRITICAL(y)");
+}
+
+WORLD_TEST(a_second_pager_with_the_same_destination_has_its_own_incident)
+{
+    begin_group(w, "pager", GROUP);
+    define(w, "t", "second", "pager", "pager", GROUP);
+    advance(w, 2 * KAP_S);
+    SENT(w, "pager:CRITICAL(x y)");
+}
+
 WORLD_TEST(a_message_that_the_log_has_lost_is_sent_again_with_its_key)
 {
     w->is_stalled = true;
