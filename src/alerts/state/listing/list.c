@@ -5,7 +5,7 @@
 
 #include "alerts/state/events/identity.h"
 #include "alerts/state/events/posted_event.h"
-#include "alerts/state/table/table_internal.h"
+#include "alerts/state/table/due_notifications.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -180,6 +180,18 @@ void kap_listed_alert_init(struct kap_listed_alert *a, const struct kap_active_a
                                     .note = KAP_STR("") };
 }
 
+/* Returns whether the entry's result is that of a former address of its handler, and so says nothing about the present
+ * one. A former address is still sent the recovery, whose result counts. */
+static bool is_of_former_address(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
+{
+    if (o->level == KAP_LEVEL_OK)
+        return false;
+    for (const struct kap_nflog_entry *other = o->nflog; other < o->nflog + o->nflog_count; other++)
+        if (other->handler == r->handler && other->queued_ns > r->queued_ns && !kap_nflog_is_orphan(o, other))
+            return true;
+    return kap_topic_find_handler(o->topic, r->handler) && kap_nflog_is_orphan(o, r);
+}
+
 /* Adds the delivery results and the escalations of one row to its alert. An escalation takes no step while its task is
  * stopped, so it is listed as paused. */
 static void add_row(const struct kap_topics *ts, struct kap_listed_alert *a, const struct kap_active_alert *o,
@@ -190,7 +202,7 @@ static void add_row(const struct kap_topics *ts, struct kap_listed_alert *a, con
     a->former_topic = a->former_topic ? a->former_topic : o->former_topic;
     for (size_t i = 0; i < o->nflog_count && o->level == a->level; i++) {
         const struct kap_nflog_entry *r = &o->nflog[i];
-        if (!r->listed_result)
+        if (!r->listed_result || is_of_former_address(o, r))
             continue;
         a->results = KAP_ARENA_GROW(arena, a->results, a->nresults);
         a->results[a->nresults++] = (struct kap_listed_result){ o->topic->name, r->handler, r->listed_result,

@@ -344,6 +344,37 @@ WORLD_TEST_WITH(a_topic_that_lags_repeats_no_change, setup, teardown)
     assert_string_equal(reported(w), "x OK>CRITICAL,x CRITICAL>OK,");
 }
 
+static void check_only_result(struct world *w, enum kap_send_result result)
+{
+    const struct kap_listed_alert *a = find(w, "t", "x");
+    assert_int_equal(a->nresults, result != KAP_RESULT_NONE);
+    assert_int_equal(a->nresults ? a->results[0].result : KAP_RESULT_NONE, result);
+}
+
+WORLD_TEST_WITH(the_result_of_a_handler_is_that_of_its_present_address, setup, teardown)
+{
+    add_handler(w, "pager", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    silence(w, "{id: s, topic: t, duration: 1h}");
+    define(w, "t", "pager", "pager", "wrong", "");
+    check_only_result(w, KAP_RESULT_NONE);
+    w->refusing = "wrong";
+    drop_silence(w, "s");
+    check_only_result(w, KAP_RESULT_REFUSED);
+    add_handler(w, "pager", "");
+    check_only_result(w, KAP_RESULT_SENT);
+}
+
+WORLD_TEST_WITH(the_result_of_a_group_is_that_of_its_present_address, setup, teardown)
+{
+    add_handler(w, "pager", ", group: {by: [], wait: 0s}");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    check_only_result(w, KAP_RESULT_SENT);
+    w->refusing = "wrong";
+    define(w, "t", "pager", "pager", "wrong", ", group: {by: [], wait: 0s}");
+    check_only_result(w, KAP_RESULT_REFUSED);
+}
+
 WORLD_TEST_WITH(a_published_copy_is_not_the_main_topic_after_a_start, setup, teardown)
 {
     struct kap_event *ev = sample_event("main:t:alert2", "x", KAP_LEVEL_CRITICAL),
