@@ -10,6 +10,7 @@
 #include "test.h"
 #include "sample.h"
 
+#include "alerts/handlers/handlers.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/events/rule.h"
 #include "alerts/state/grouping/group_event.h"
@@ -126,6 +127,7 @@ static const struct kap_handler_type *const endpoint_types[] = {
     ENDPOINT_TYPE(.kind = "log"),
     ENDPOINT_TYPE(.kind = "oncall", .deliver = KAP_DELIVER_NEWEST, .escalates = true),
     &duty_type,
+    &kap_handler_aggregate,
     NULL,
 };
 
@@ -274,7 +276,8 @@ static inline void log_notification(void *ctx, struct kap_event *ev, struct kap_
     kap_event_encode(ev, &packed);
     if (note.n)
         log_event(ctx, &packed, note, false);
-    enqueue(ctx, ev, handler, true);
+    if (handler.n) /* An internal handler needs no outbox. */
+        enqueue(ctx, ev, handler, true);
 }
 
 static inline void log_row(void *ctx, struct kap_row_name row, int64_t time_ns)

@@ -279,6 +279,69 @@ static void merge_and_repeat(struct world *w, const struct world *other)
     kap_decision_done(&d);
 }
 
+static void add_aggregate(struct world *w)
+{
+    struct kap_handler_spec spec = spec_of(
+        "{topic: t, id: sum, kind: aggregate, options: {id: sum, topic: sums, interval: 3600000000000}}");
+    struct kap_error err;
+    for (size_t i = 0; i < MEMBERS; i++)
+        OK(kap_topics_put_handler(w->members[i], &spec, &err), &err);
+    kap_handler_spec_done(&spec);
+    settle(w);
+}
+
+static void add_collected_level(void *levels, const struct kap_event *ev, int64_t began_ns)
+{
+    kap_buf_addf(levels, "%s,", kap_level_name(ev->level));
+}
+
+/* Checks the events that the handler of add_aggregate() has collected on each member. */
+static void check_aggregated(struct world *w, const char *expected)
+{
+    for (size_t i = 0; i < MEMBERS; i++) {
+        KAP_AUTO_BUF struct kap_buf levels = { 0 };
+        struct kap_handler *h = kap_topics_find_handler(w->members[i], KAP_STR("t"), KAP_STR("sum"));
+        h->type->each_collected(h->options, h->state, add_collected_level, &levels);
+        kap_handler_unref(h);
+        STR_EQ(kap_buf_str(&levels), expected);
+    }
+}
+
+WORLD_TEST(aggregate_does_not_count_an_event_twice_after_a_merge)
+{
+    struct world *other = split(w);
+    add_aggregate(w);
+    add_aggregate(other);
+    raise_level(other, KAP_LEVEL_WARNING);
+    jump(w, KAP_S);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    other->now_ns = w->now_ns;
+    merge_and_repeat(w, other);
+    advance(w, KAP_MINUTE);
+    check_aggregated(w, "CRITICAL,");
+    world_free(other);
+}
+
+WORLD_TEST(an_internal_handler_gets_the_level_that_it_lacks_after_a_merge)
+{
+    struct world *other = split(w);
+    add_aggregate(w);
+    add_aggregate(other);
+    raise_level(other, KAP_LEVEL_INFO);
+    jump(w, KAP_S);
+    raise_level(w, KAP_LEVEL_WARNING);
+    silence(w, "{id: s, topic: t, duration: 10m}");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    other->now_ns = w->now_ns;
+    merge_and_repeat(w, other);
+    advance(w, KAP_MINUTE);
+    check_aggregated(w, "WARNING,");
+    drop_silence(w, "s");
+    advance(w, KAP_MINUTE);
+    check_aggregated(w, "WARNING,CRITICAL,");
+    world_free(other);
+}
+
 WORLD_TEST(an_alert_that_a_merge_repeats_does_not_count_as_unreached)
 {
     struct world *other = split_with_false_recovery(w, "log", true);
