@@ -244,7 +244,7 @@ static void record_sent(const struct kap_due_group *g, const struct kap_slot_mem
 
 /* Queues the message. The changed rows are logged before it, so a new leader that has these but not the message regards
  * the message as lost, and sends it again. */
-static void send_message(const struct flush *f)
+static void send_group_message(const struct flush *f)
 {
     const struct kap_due_group *g = f->g;
     KAP_AUTO_BUF struct kap_buf handler = { 0 };
@@ -311,6 +311,6 @@ bool kap_group_flush(const struct kap_due_group *g)
     const bool sends = needs_message(&f, repeats);
     update_unlisted(&f, sends);
     if (sends)
-        send_message(&f);
+        send_group_message(&f);
     return sends;
 }
