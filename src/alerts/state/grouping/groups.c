@@ -373,8 +373,13 @@ void kap_groups_reconcile_row(struct kap_reconcile *v)
     }
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_slot_member m = { o, &o->nflog[i] };
-        if (kap_nflog_is_grouped(o, m.entry) && is_member(&m))
-            index_member(v->ts, &m, find_grouping_handler(o->topic, m.entry->handler));
+        if (!kap_nflog_is_grouped(o, m.entry) || !is_member(&m))
+            continue;
+        h = find_grouping_handler(o->topic, m.entry->handler);
+        index_member(v->ts, &m, h);
+        /* An incident without a handler is sent no acknowledgement, so its person will answer at the service too. */
+        if (!h && m.entry->incident == KAP_INCIDENT_PAGING && kap_reconcile_get_mutes(v) & KAP_MUTED_ACKNOWLEDGED)
+            kap_nflog_set_incident(m.entry, KAP_INCIDENT_STALE);
     }
 }
 

@@ -265,6 +265,18 @@ WORLD_TEST(a_renamed_pager_pages_when_an_acknowledgement_ends)
     SENT(w, "duty:CRITICAL(y)");
 }
 
+WORLD_TEST(a_renamed_pager_pages_when_a_later_acknowledgement_ends)
+{
+    begin_group(w, "pager", GROUP);
+    rename_pager(w, "pager", "second", GROUP);
+    acknowledge(w, row_of("t", "y"), "ann", (struct kap_silence_alert){ 0 });
+    advance(w, INTERVAL_NS);
+    SENT(w, "");
+    drop_silence(w, "t-y");
+    advance(w, INTERVAL_NS);
+    SENT(w, "pager:CRITICAL(y)");
+}
+
 WORLD_TEST(a_second_pager_with_the_same_destination_has_its_own_incident)
 {
     begin_group(w, "pager", GROUP);
