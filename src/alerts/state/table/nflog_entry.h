@@ -164,7 +164,7 @@ void kap_nflog_set_incident(struct kap_nflog_entry *entry, enum kap_incident_sta
 void kap_nflog_note_new_incident(struct kap_nflog_entry *entry);
 /* Records the key of the destination's incident. It must have a suffix, and lasts as long as the entry. */
 void kap_nflog_set_key(struct kap_nflog_entry *entry, struct kap_incident_key key);
-/* Records that the row has another level or begins anew, so that no result is listed for it yet. */
+/* Records that the row has another level or begins anew, or the entry another address, so no result is listed. */
 void kap_nflog_forget_listed_result(struct kap_nflog_entry *entry);
 /* Starts to count the contact's unanswered calls anew. */
 void kap_nflog_forget_unanswered(struct kap_nflog_entry *entry);

@@ -104,6 +104,8 @@ static void take_over_entry(struct kap_reconcile *v, struct kap_nflog_entry *r, 
     if (r->handler != h->name ? kap_nflog_is_pending(r) && !kap_handler_gets_every_event(h)
                               : r->destination.address && kap_nflog_is_open(r) && kap_reconcile_get_mutes(v))
         kap_nflog_make_due_again(r);
+    if (r->handler == h->name && r->destination.address && kap_nflog_is_open(r))
+        kap_nflog_forget_listed_result(r); /* It is that of the former address. */
     r->handler = h->name;
 }
 

@@ -100,6 +100,11 @@ static enum kap_unsent_reason find_unsent_reason(const struct query *v, const st
         kap_buf_adds(mismatch, "it is waiting in the handler's queue");
         return KAP_UNSENT_MATCH;
     }
+    if (has_got_level(v->alert, r) && r->tag && r->result == KAP_RESULT_SENT && !r->listed_result &&
+        r->requested_level == v->alert->level) {
+        kap_buf_adds(mismatch, "it was sent to the handler's former address");
+        return KAP_UNSENT_MATCH;
+    }
     if (!v->alert || v->ev->is_quiet || v->ev->is_internal_only || !kap_handler_has_missed_row(h, v->alert) ||
         kap_due_get_mutes(v->ts, v->alert, v->ev, v->wall_ns))
         return KAP_UNSENT_NO_REASON;

@@ -365,6 +365,24 @@ WORLD_TEST_WITH(the_result_of_a_handler_is_that_of_its_present_address, setup, t
     check_only_result(w, KAP_RESULT_SENT);
 }
 
+static void add_mismatch(void *text, const struct kap_topic_receiver *r)
+{
+    kap_buf_adds(text, r->mismatch);
+}
+
+WORLD_TEST_WITH(a_handler_for_every_event_has_no_result_at_its_new_address_until_the_next_one, setup, teardown)
+{
+    KAP_AUTO_BUF struct kap_buf reason = { 0 };
+    add_handler(w, "log", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    define(w, "t", "log", "log", "other", "");
+    check_only_result(w, KAP_RESULT_NONE);
+    kap_topics_each_receiver(follower(w), KAP_STR("t"), KAP_STR("x"), add_mismatch, &reason);
+    STR_EQ(kap_buf_str(&reason), "it was sent to the handler's former address");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    check_only_result(w, KAP_RESULT_SENT);
+}
+
 WORLD_TEST_WITH(the_result_of_a_group_is_that_of_its_present_address, setup, teardown)
 {
     add_handler(w, "pager", ", group: {by: [], wait: 0s}");
