@@ -20,7 +20,8 @@
 
 #include <assert.h>
 
-#define FORMER_INTERVAL_NS KAP_S /* Interval of a group whose handler was removed while its incident is still open. */
+/* Interval of a group whose handler was removed while its incident is still open, and the time that a rename takes. */
+#define FORMER_INTERVAL_NS KAP_S
 /* A group's acknowledgements are checked this long after a member has changed, so many changes cause one check. */
 #define ACK_CHECK_NS KAP_S
 

@@ -11,7 +11,8 @@
  * turn it is (contacts.c), and a handler with `group` compares all alerts of a group together (group_flush.c).
  *
  * A destination is *pinned* if it keeps incidents, like PagerDuty, or is a person's contact. It gets the recovery of
- * what it was sent even if the row is muted or the handler is gone (due_recoveries.c).
+ * what it was sent even if the row is muted or the handler is gone (due_recoveries.c), unless another alert holds
+ * its incident (slots.h).
  *
  * This header declares what the files of these rules share. table_internal.h declares what the rest of the table calls,
  * and defines the other terms. All functions run with the lock of the topics held. */
