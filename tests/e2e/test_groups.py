@@ -106,6 +106,37 @@ class Groups(Case):
         self.assertEqual((payload['severity'], payload['custom_details']['text']), ('critical', 'CRITICAL: a is down\nNo ping.\nhttp://wiki/'))
         self.assertIn('out of range', payload['custom_details']['a'])
 
+    def test_a_renamed_pager_pages_only_for_a_new_alert_and_closes_both_incidents(self):
+        pager, alerts = self.open_sink(), [make_alert('Down', instance=name) for name in 'ab']
+        self.start_members(config=f'[pagerduty2]\nenabled = true\nurl = "{pager.url}"\nrouting-key = "k"\n')
+        group = {'by': ['alertname'], 'wait': 0, 'interval': '1s'}
+        self.define('before', 'pagerduty2', {}, group=group)
+        call(self.a.url, 'alerts', alerts[:1])
+        first = self.wait_for_message(pager, 1)
+        wait_delivered(self.cluster.members)
+        status, _ = self.a.request('PUT', f'/kapacitor/v1{HANDLERS}/before', {'id': 'after', 'kind': 'pagerduty2', 'group': group})
+        self.assertEqual(status, 200)
+        call(self.a.url, 'alerts', alerts[1:])
+        second = self.wait_for_message(pager, 2)
+        self.assertIn('é b', json.dumps(second, ensure_ascii=False))
+        self.assertNotIn('é a', json.dumps(second, ensure_ascii=False))
+        call(self.a.url, 'alerts', [make_end(alert) for alert in alerts])
+        self.wait_for_message(pager, 4)
+        self.assertCountEqual([(d.event['event_action'], d.event['dedup_key']) for d in pager.all()[2:]],
+                              [('resolve', page['dedup_key']) for page in (first, second)])
+
+    def test_the_explanation_has_the_result_at_the_present_address(self):
+        former, present = self.open_sink(), self.open_sink()
+        self.start_members()
+        handler = {'id': 'hook', 'kind': 'post', 'deliver': 'incident'}
+        self.a.post(HANDLERS, handler | {'options': {'url': former.url}})
+        call(self.a.url, 'alerts', [make_alert('Down')])
+        wait_for('it is sent', lambda: ' sent' in self.a.client('kapacitor', 'alerts', 'why', 'alertmanager/Down')[1] and former.all())
+        present.status = 404
+        status, _ = self.a.request('PUT', f'/kapacitor/v1{HANDLERS}/hook', handler | {'options': {'url': present.url}})
+        self.assertEqual(status, 200)
+        wait_for('the refusal is shown', lambda: 'refused' in self.a.client('kapacitor', 'alerts', 'why', 'alertmanager/Down')[1])
+
     def test_a_message_survives_a_restart_and_a_refusal(self):
         hook = self.open_sink()
         self.start_members()
