@@ -416,6 +416,12 @@ TEST(only_what_has_arrived_counts_as_sent)
         play_seed(seeds[i], (struct site_options){ .is_harsh = true });
 }
 
+/* A merge drops a message of the group, while this side's older ones, which do not list its alert, are still retried. */
+TEST(a_group_notices_a_lost_message_when_its_others_have_ended)
+{
+    play_seed(22001595, (struct site_options){ .is_harsh = true });
+}
+
 int main(int argc, char **argv)
 {
     if (argc > 1)

@@ -465,6 +465,20 @@ static bool has_deferred_news(const struct kap_due_group *due)
     return false;
 }
 
+/* Has the members reconciled whose message a merge or a change of the leader has lost. That shows when the group's
+ * other messages have ended, whose results set the timers only of the alerts that they list. */
+static void wake_lost_members(const struct kap_due_group *due)
+{
+    const struct kap_alert_table_driver *driver = &due->ts->opts.driver;
+    char id[KAP_GROUP_ID_BYTES];
+    const struct kap_row_name name = { kap_sym_str(due->key.topic), kap_group_write_id(due->key.address, id) };
+    if (!driver->has_pending || driver->has_pending(driver->ctx, name))
+        return;
+    for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++)
+        if (kap_nflog_is_pending(m->entry) && m->entry->queued_ns < due->ts->table.inherited_until_ns)
+            kap_row_set_timer(due->ts, m->alert, 0);
+}
+
 size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects)
 {
     struct group *g = kap_heap_peek(&ts->table.group_timers);
@@ -473,6 +487,7 @@ size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct 
     KAP_AUTO_FREE struct kap_slot_member *members = KAP_ARRAY(struct kap_slot_member, n + 1);
     struct kap_due_group due = { .ts = ts, .effects = effects, .key = g->key, .members = members, .now_ns = now_ns };
     collect_members(g, &due);
+    wake_lost_members(&due);
     kap_acknowledgement_prepare_group(&due);
     if (g->ack_check_ns != INT64_MAX) /* This comes first, because the flush drops the members that have ended. */
         set_ack_timer(ts, g, kap_acknowledgement_reconcile_group(&due) ? INT64_MAX : now_ns + ACK_CHECK_NS);
