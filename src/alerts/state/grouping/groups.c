@@ -20,7 +20,8 @@
 
 #include <assert.h>
 
-#define FORMER_INTERVAL_NS KAP_S /* Interval of a group whose handler was removed while its incident is still open. */
+/* Interval of a group whose handler was removed while its incident is still open, and the time that a rename takes. */
+#define FORMER_INTERVAL_NS KAP_S
 /* A group's acknowledgements are checked this long after a member has changed, so many changes cause one check. */
 #define ACK_CHECK_NS KAP_S
 
@@ -82,10 +83,15 @@ static bool needs_own_incident(const struct kap_handler *h, const struct kap_eve
            is_group_label(&h->rules.group, ev, kap_sym_c("alertname"));
 }
 
+static uint64_t find_address(const struct kap_handler *h, struct kap_str handler_id, const struct kap_event *ev)
+{
+    const uint64_t address = hash_group(h, handler_id, ev);
+    return needs_own_incident(h, ev) ? mix_hash(address, kap_str_hash(ev->id)) : address;
+}
+
 uint64_t kap_group_find_address(const struct kap_handler *h, const struct kap_event *ev)
 {
-    const uint64_t address = hash_group(h, h->id, ev);
-    return needs_own_incident(h, ev) ? mix_hash(address, kap_str_hash(ev->id)) : address;
+    return find_address(h, h->id, ev);
 }
 
 struct kap_str kap_group_write_id(uint64_t address, char out[KAP_GROUP_ID_BYTES])
@@ -184,14 +190,14 @@ int64_t kap_groups_get_deadline(const struct kap_topics *ts)
 }
 
 /* Returns whether the row still belongs to its group, because it is open or its recovery was not sent yet. */
-static bool is_member(const struct kap_group_member *m)
+static bool is_member(const struct kap_slot_member *m)
 {
     return m->alert->level != KAP_LEVEL_OK || kap_group_member_has_news(m);
 }
 
 /* Adds the member to its group in the index, and creates the group if necessary. `h` is NULL if the handler was
  * removed. */
-static void index_member(struct kap_topics *ts, const struct kap_group_member *m, const struct kap_handler *h)
+static void index_member(struct kap_topics *ts, const struct kap_slot_member *m, const struct kap_handler *h)
 {
     const struct kap_group_key key = { m->alert->topic->name, m->entry->handler, m->entry->destination.address };
     const int64_t wait_ns = h ? h->rules.group.wait_ns : 0;
@@ -292,6 +298,28 @@ static void adopt_renamed_entry(struct kap_reconcile *v, const struct kap_handle
     }
 }
 
+/* Returns whether the entry is open under another handler ID, and has the same pinned destination as the handler. */
+static bool is_twin_entry(const struct kap_nflog_entry *r, const struct kap_handler *h)
+{
+    return h && h->destination.options && r->destination.options == h->destination.options && r->handler != h->name &&
+           kap_nflog_is_open(r);
+}
+
+/* That incident gets nothing but its recovery, so a higher level, a reminder or a doubt needs a new one. */
+bool kap_groups_has_former_incident(struct kap_reconcile *v, const struct kap_handler *h)
+{
+    const struct kap_active_alert *o = v->alert;
+    for (const struct kap_nflog_entry *r = o->nflog; r < o->nflog + o->nflog_count; r++) {
+        if (!is_twin_entry(r, h) || kap_topic_find_handler(o->topic, r->handler) || r->confirmed_level < o->level ||
+            kap_nflog_is_uncertain(r) || r->incident != KAP_INCIDENT_PAGING ||
+            (h->rules.repeat_ns && v->now_ns - r->queued_ns >= h->rules.repeat_ns))
+            continue;
+        if (find_address(h, kap_sym_str(r->handler), kap_reconcile_get_representative(v)) == r->destination.address)
+            return true;
+    }
+    return false;
+}
+
 static bool has_entry_without_handler(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
@@ -345,9 +373,14 @@ void kap_groups_reconcile_row(struct kap_reconcile *v)
         join_group(v, h);
     }
     for (size_t i = 0; i < o->nflog_count; i++) {
-        const struct kap_group_member m = { o, &o->nflog[i] };
-        if (kap_nflog_is_grouped(o, m.entry) && is_member(&m))
-            index_member(v->ts, &m, find_grouping_handler(o->topic, m.entry->handler));
+        const struct kap_slot_member m = { o, &o->nflog[i] };
+        if (!kap_nflog_is_grouped(o, m.entry) || !is_member(&m))
+            continue;
+        h = find_grouping_handler(o->topic, m.entry->handler);
+        index_member(v->ts, &m, h);
+        /* An incident without a handler is sent no acknowledgement, so its person will answer at the service too. */
+        if (!h && m.entry->incident == KAP_INCIDENT_PAGING && kap_reconcile_get_mutes(v) & KAP_MUTED_ACKNOWLEDGED)
+            kap_nflog_set_incident(m.entry, KAP_INCIDENT_STALE);
     }
 }
 
@@ -355,7 +388,7 @@ void kap_groups_index_open_incidents(struct kap_reconcile *v)
 {
     struct kap_active_alert *o = v->alert;
     for (size_t i = 0; i < o->nflog_count && o->level != KAP_LEVEL_OK; i++) {
-        const struct kap_group_member m = { o, &o->nflog[i] };
+        const struct kap_slot_member m = { o, &o->nflog[i] };
         if (kap_nflog_is_open(m.entry) && kap_nflog_is_grouped(o, m.entry))
             index_member(v->ts, &m, find_grouping_handler(o->topic, m.entry->handler));
     }
@@ -373,7 +406,7 @@ static void collect_members(struct group *g, struct kap_due_group *ret)
     ret->n = 0;
     for (size_t at = 0; kap_map_next(g->ids, &at, &id, NULL);) {
         const struct kap_state *st = t ? kap_state_find(t, id) : NULL;
-        struct kap_group_member m = { .alert = st ? st->active_alert : NULL };
+        struct kap_slot_member m = { .alert = st ? st->active_alert : NULL };
         m.entry = m.alert ? kap_nflog_find(m.alert, g->key.handler, g->key.address) : NULL;
         if (!m.entry || !is_member(&m) || !kap_nflog_is_grouped(m.alert, m.entry)) {
             (void)kap_map_del(g->ids, id);
@@ -395,23 +428,27 @@ static int64_t find_tick(int64_t first_ns, int64_t interval_ns, int64_t from_ns)
  * leader. */
 static int64_t compute_due_time(const struct group *g, const struct kap_due_group *due)
 {
-    int64_t began_ns = due->now_ns, news_ns = began_ns, sent_ns = 0;
-    for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
+    int64_t began_ns = due->now_ns, news_ns = began_ns, sent_ns = 0, earliest_ns = 0;
+    for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++) {
         began_ns = KAP_MIN(began_ns, m->alert->timestamps.began_ns);
         /* The message of an uncertain entry may have been lost, but not if it was refused. */
         if (!kap_nflog_is_uncertain(m->entry) || m->entry->result == KAP_RESULT_REFUSED)
             sent_ns = KAP_MAX(sent_ns, m->entry->queued_ns);
         if (kap_group_member_has_news(m))
             news_ns = KAP_MIN(news_ns, kap_alert_timestamps_latest(&m->alert->timestamps));
+        for (size_t i = 0; i < m->alert->nflog_count; i++)
+            if (is_twin_entry(&m->alert->nflog[i], due->h)) /* A renamed handler has both IDs for a moment. */
+                earliest_ns = due->now_ns + FORMER_INTERVAL_NS;
     }
     if (sent_ns && due->h && due->h->rules.repeat_ns && news_ns - sent_ns > due->h->rules.repeat_ns)
         news_ns = sent_ns + due->h->rules.repeat_ns;
-    return sent_ns ? find_tick(sent_ns + g->interval_ns, g->interval_ns, news_ns) : began_ns + g->wait_ns;
+    return sent_ns ? find_tick(sent_ns + g->interval_ns, g->interval_ns, news_ns)
+                   : KAP_MAX(began_ns + g->wait_ns, earliest_ns);
 }
 
 static bool has_ended_member(const struct kap_due_group *due)
 {
-    for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++)
+    for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++)
         if (m->alert->level == KAP_LEVEL_OK)
             return true;
     return false;
@@ -420,7 +457,7 @@ static bool has_ended_member(const struct kap_due_group *due)
 /* Returns whether a member has news that a message must not list yet (absence.h). */
 static bool has_deferred_news(const struct kap_due_group *due)
 {
-    for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
+    for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++) {
         const struct kap_reconcile v = { .ts = due->ts, .alert = m->alert, .now_ns = due->now_ns };
         if (kap_group_member_has_news(m) && kap_absence_defers_row(&v))
             return true;
@@ -428,14 +465,29 @@ static bool has_deferred_news(const struct kap_due_group *due)
     return false;
 }
 
+/* Has the members reconciled whose message a merge or a change of the leader has lost. That shows when the group's
+ * other messages have ended, whose results set the timers only of the alerts that they list. */
+static void wake_lost_members(const struct kap_due_group *due)
+{
+    const struct kap_alert_table_driver *driver = &due->ts->opts.driver;
+    char id[KAP_GROUP_ID_BYTES];
+    const struct kap_row_name name = { kap_sym_str(due->key.topic), kap_group_write_id(due->key.address, id) };
+    if (!driver->has_pending || driver->has_pending(driver->ctx, name))
+        return;
+    for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++)
+        if (kap_nflog_is_pending(m->entry) && m->entry->queued_ns < due->ts->table.inherited_until_ns)
+            kap_row_set_timer(due->ts, m->alert, 0);
+}
+
 size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects)
 {
     struct group *g = kap_heap_peek(&ts->table.group_timers);
     assert(g && get_wake_time(g) <= now_ns);
     const size_t n = kap_map_len(g->ids);
-    KAP_AUTO_FREE struct kap_group_member *members = KAP_ARRAY(struct kap_group_member, n + 1);
+    KAP_AUTO_FREE struct kap_slot_member *members = KAP_ARRAY(struct kap_slot_member, n + 1);
     struct kap_due_group due = { .ts = ts, .effects = effects, .key = g->key, .members = members, .now_ns = now_ns };
     collect_members(g, &due);
+    wake_lost_members(&due);
     kap_acknowledgement_prepare_group(&due);
     if (g->ack_check_ns != INT64_MAX) /* This comes first, because the flush drops the members that have ended. */
         set_ack_timer(ts, g, kap_acknowledgement_reconcile_group(&due) ? INT64_MAX : now_ns + ACK_CHECK_NS);

@@ -144,8 +144,6 @@ static inline bool kap_nflog_has_level(const struct kap_nflog_entry *entry, enum
 }
 
 struct kap_incident_key kap_nflog_get_key(const struct kap_nflog_entry *entry);
-/* Returns whether two entries with the same event ID stand for one incident at their service. */
-bool kap_nflog_share_incident(const struct kap_nflog_entry *a, const struct kap_nflog_entry *b);
 /* Returns when a contact's latest request got its final result. The time is rounded down to a tenth of a second, and is
  * at most 54 minutes after `queued_ns`. */
 int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry);
@@ -166,7 +164,7 @@ void kap_nflog_set_incident(struct kap_nflog_entry *entry, enum kap_incident_sta
 void kap_nflog_note_new_incident(struct kap_nflog_entry *entry);
 /* Records the key of the destination's incident. It must have a suffix, and lasts as long as the entry. */
 void kap_nflog_set_key(struct kap_nflog_entry *entry, struct kap_incident_key key);
-/* Records that the row has another level or begins anew, so that no result is listed for it yet. */
+/* Records that the row has another level or begins anew, or the entry another address, so no result is listed. */
 void kap_nflog_forget_listed_result(struct kap_nflog_entry *entry);
 /* Starts to count the contact's unanswered calls anew. */
 void kap_nflog_forget_unanswered(struct kap_nflog_entry *entry);
