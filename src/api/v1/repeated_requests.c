@@ -200,7 +200,8 @@ static void replay_response(struct kap_request *rq, const struct record *r)
     if (!r->has_body) {
         kap_reply_error(rq, 422, "the request has been carried out already, and %s",
                         rq->route->flags & KAP_ROUTE_SHOWS_SECRET
-                            ? "its secret is shown only once: replace that if you lack it"
+                            ? "its secret is shown only once: if you lack that, make a new one, as with `kapacitor "
+                              "token rotate NAME`"
                             : "its response was too large to be kept");
         return;
     }

@@ -3,6 +3,7 @@
 
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/lifecycle/posted.h"
+#include "alerts/state/table/table.h"
 #include "alerts/state/topics/routing.h"
 #include "api/v1/ping_outcome.h"
 #include "api/v1/posted_limits.h"
@@ -15,6 +16,7 @@
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/input/writes.h"
 #include "stream/engine/budget.h"
+#include "stream/runtime/supplements.h"
 
 enum {
     /* While memory is short, the value of an open-ended alert's label is cut to this many bytes. */
@@ -44,7 +46,8 @@ enum kap_status kap_api_check_no_pause(const struct kap_api *api, const struct k
     if (waited_ns && api->cluster_input && kap_cluster_input_has_members(api->cluster_input) &&
         kap_pauses_find_longest(kap_clock_mono(&kap_clock_system) - waited_ns))
         return kap_fail(err, KAP_ESTATE,
-                        "this member was suspended while the request was waiting, so the alert may have changed");
+                        "nothing was done, as this member was suspended while the request was waiting: check the "
+                        "alert, and repeat the action if it still applies");
     return KAP_OK;
 }
 
@@ -137,17 +140,24 @@ static void report_refusal(struct kap_str sender, struct kap_str topic, const ch
                       sender.p, KAP_STR_ARG(topic), why);
 }
 
+void kap_api_send_post(const struct kap_api *api, const struct kap_post *post)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    if (post->waited_ns && !kap_saving_has_older_reader())
+        kap_command_waited_post(post, &command);
+    else
+        kap_command_post(post->ev, post->starts_ns, post->ends_ns, &command);
+    send_command(api, &command);
+}
+
 /* Passes the alert to the leader for its topic, if check_room() accepts it or a person has raised it. */
 static enum kap_status submit_to_topic(const struct kap_api *api, const struct kap_open_ended_alert *alert,
                                        int64_t waited_ns, enum kap_memory_pressure pressure, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf command = { 0 };
     struct kap_event *ev = kap_open_ended_event_new(alert);
     const enum kap_status status = is_by_person(alert) ? KAP_OK : check_room(api, ev, pressure, err);
-    if (status == KAP_OK) {
-        kap_command_post_open_ended(ev, waited_ns, &command);
-        send_command(api, &command);
-    }
+    if (status == KAP_OK)
+        kap_api_send_post(api, &(struct kap_post){ ev, 0, KAP_NO_EXPIRY_NS, waited_ns });
     kap_event_unref(ev);
     return status;
 }

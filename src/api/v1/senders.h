@@ -7,6 +7,7 @@
 #include "alerts/silences/silences.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/annotations.h"
+#include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/topics/recipients.h"
 #include "api/v1/api.h"
 #include "stream/engine/budget.h"
@@ -31,6 +32,8 @@ struct kap_recipient kap_api_find_recipient(const struct kap_api *api, struct ka
 /* Returns the end of a sentence that begins with the name of an unknown or ambiguous recipient. It is in the arena. */
 const char *kap_api_explain_recipient(const struct kap_recipient *to, struct kap_arena *arena);
 
+/* Passes a post to the leader, without waiting. The leader learns of its wait once all members are upgraded. */
+void kap_api_send_post(const struct kap_api *api, const struct kap_post *post);
 /* Passes the open-ended alert of a request to the leader, once for each of the `n` topics. Its own `topic` is ignored.
  * While memory is short, a program's alert loses its long texts, for which its labels are changed. Returns KAP_ELIMIT
  * if a topic refuses the alert because 85 % of the memory is in use or 100,000 alerts are open. The other topics still

@@ -1,6 +1,7 @@
 /* Implements heartbeats.h. The functions decide under the lock, and only add effects, which raise the events later. */
 #include "alerts/state/lifecycle/heartbeats.h"
 
+#include "alerts/state/escalation/repetitions.h"
 #include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/evaluators.h"
@@ -382,6 +383,15 @@ static void end_alert(struct kap_topics *ts, struct kap_str id, const struct kap
 
 /* --- Pings --- */
 
+/* Begins the alert with this ID anew if it has lasted since before a success, which a newer failure has overtaken. */
+static void renew_alert(struct kap_topics *ts, struct kap_str id, int64_t success_ns, struct kap_effects *effects)
+{
+    struct kap_active_alert *o;
+    for (size_t at = 0; (o = kap_row_next_of_task(ts, KAP_STR(ALERT_NAME), id, &at));)
+        if (o->level != KAP_LEVEL_OK && !o->is_published && o->timestamps.began_ns < success_ns)
+            kap_repetitions_begin_new_outage(ts, o, effects);
+}
+
 /* The leader may not have the declaration yet, and records the ping all the same. */
 void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_effects *effects)
 {
@@ -391,8 +401,10 @@ void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_
     const struct kap_heartbeat_rule *rule = find_rule(ts, name);
     time_ns = KAP_MIN(time_ns, wall_ns);
     /* A ping that has waited at another member may be older than the recorded one. */
-    if (last && last->time_ns > time_ns && read_failure(ts, name, arena).n)
+    if (last && last->time_ns > time_ns && read_failure(ts, name, arena).n) {
+        renew_alert(ts, kap_open_ended_make_id(KAP_ORIGIN_HEARTBEAT, name, arena), time_ns, effects);
         return;
+    }
     if (!last || last->time_ns < time_ns || read_failure(ts, name, arena).n ||
         kap_str_is(read_message(ts, KAP_STR(KAP_PINGS_TOPIC), name, arena), DECLARED))
         set_last_time(name, PINGED, time_ns, effects);
@@ -412,25 +424,31 @@ void kap_heartbeats_note_failure(struct kap_topics *ts, const struct kap_failed_
      * failure. Only a member that was absent may have kept the ping for longer than it says. */
     const int64_t earliest_ns = kap_absence_has_delayed(ts, ping->time_ns) ? 0 : wall_ns - ping->waited_ns;
     const int64_t time_ns = KAP_MIN(KAP_MAX(ping->time_ns, earliest_ns), wall_ns);
-    if (time_ns < wall_ns && last && last->time_ns > time_ns && last->time_ns <= wall_ns)
-        return;
-    set_last_time(name, kap_arena_printf(arena, FAILED "%.*s", KAP_STR_ARG(report)), time_ns, effects);
+    const bool is_overtaken = last && last->time_ns > time_ns && last->time_ns <= wall_ns;
+    if (is_overtaken) /* The newer ping stays the last one, so if it was a success, the next check ends the alert. */
+        ts->table.heartbeats_check_ns = 0;
+    else
+        set_last_time(name, kap_arena_printf(arena, FAILED "%.*s", KAP_STR_ARG(report)), time_ns, effects);
     if (!rule)
         return;
     struct heartbeat h = read_heartbeat(ts, name, rule, arena);
     h.last_ns = time_ns;
-    for (size_t i = 0; i < h.to.n; i++)
-        raise_alert(&h, h.to.topics[i], report, wall_ns, wall_ns, arena, effects);
+    for (size_t i = 0; i < h.to.n; i++) {
+        const struct kap_active_alert *row = kap_row_find(ts, h.to.topics[i], h.alert_id);
+        if (!is_overtaken || !row || row->timestamps.reached_ns[KAP_LEVEL_OK] < time_ns)
+            raise_alert(&h, h.to.topics[i], report, wall_ns, wall_ns, arena, effects);
+    }
 }
 
 /* Pings each heartbeat whose `match` accepts the event. `stated_ns` is the time of the post or of the evaluation. */
-static void ping_matching(struct kap_topics *ts, const struct kap_event *ev, int64_t stated_ns,
+static void ping_matching(struct kap_topics *ts, const struct kap_event *ev, int64_t stated_ns, int64_t waited_ns,
                           struct kap_effects *effects)
 {
     struct kap_str name;
     void *value;
     /* A sender may date its post itself, so that time counts only if the post has waited at an absent member. */
-    const int64_t time_ns = kap_absence_has_delayed(ts, stated_ns) ? stated_ns : kap_clock_wall(ts->opts.clock);
+    const int64_t time_ns = kap_absence_has_delayed(ts, stated_ns) ? stated_ns
+                                                                   : kap_clock_wall(ts->opts.clock) - waited_ns;
     for (size_t i = 0; ev->level != KAP_LEVEL_OK && kap_map_next(ts->table.heartbeats, &i, &name, &value);) {
         const struct kap_heartbeat_rule *rule = value;
         if (rule->match.n && kap_matcher_list_matches(&rule->match, ev))
@@ -438,9 +456,10 @@ static void ping_matching(struct kap_topics *ts, const struct kap_event *ev, int
     }
 }
 
-void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, struct kap_effects *effects)
+void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, int64_t waited_ns,
+                              struct kap_effects *effects)
 {
-    ping_matching(ts, ev, ev->time_ns, effects);
+    ping_matching(ts, ev, ev->time_ns, waited_ns, effects);
 }
 
 /* Returns whether the `match` of any heartbeat may accept an alert with this name. Other rules cause no search. */
@@ -472,7 +491,7 @@ static void ping_for_alert(void *ctx, const struct kap_event *ev, bool is_own)
     if (!is_own)
         return;
     kap_lock(&e->ts->lock);
-    ping_matching(e->ts, ev, e->time_ns, e->effects);
+    ping_matching(e->ts, ev, e->time_ns, 0, e->effects);
     kap_unlock(&e->ts->lock);
 }
 

@@ -104,15 +104,17 @@ bool kap_heartbeats_refute_alert(struct kap_topics *ts, const struct kap_event *
 /* Records a ping that a member has received at `time_ns`, and resolves the heartbeat's alert. This and the remaining
  * functions need the lock. */
 void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_effects *effects);
-/* Records the ping and raises the heartbeat's alert, unless a newer ping has come while this one was waiting. */
+/* Records the ping and raises the heartbeat's alert. If a success has come while the ping was waiting, that alert ends
+ * again at once, and is left out if another has ended since the ping's arrival. */
 void kap_heartbeats_note_failure(struct kap_topics *ts, const struct kap_failed_ping *ping,
                                  struct kap_effects *effects);
 /* Records a ping for each heartbeat whose `match` accepts an open alert of the rule. It releases the lock for a while.
  */
 void kap_heartbeats_note_evaluation(struct kap_topics *ts, const struct kap_firing_rule *rule,
                                     struct kap_effects *effects);
-/* Records a ping for each heartbeat whose `match` accepts the posted event. */
-void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, struct kap_effects *effects);
+/* Records a ping for each heartbeat whose `match` accepts the posted event, which has waited for `waited_ns`. */
+void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, int64_t waited_ns,
+                              struct kap_effects *effects);
 /* Moves the time from which each heartbeat's interval counts by a step of the clock (clock_steps.h), on the leader. The
  * runs of a cron expression keep their times, but one that the step has passed gets its grace time. */
 void kap_heartbeats_follow_step(struct kap_topics *ts, const struct kap_clock_step *step, struct kap_effects *effects);

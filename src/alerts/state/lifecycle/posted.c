@@ -360,6 +360,28 @@ static void await_repetition(struct kap_topics *ts, struct kap_active_alert *o, 
     kap_row_set_timer(ts, o, own->expires_ns);
 }
 
+/* Returns whether the row's latest post has arrived after this one. */
+static bool is_overtaken(const struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p)
+{
+    const int64_t latest_ns = get_latest_arrival(ts, o);
+    const bool has_waited = p->waited_ns || kap_absence_has_delayed(ts, p->ev->time_ns);
+    return has_waited ? p->ev->time_ns < latest_ns : is_clearly_before(p->ev->time_ns, latest_ns);
+}
+
+/* Returns whether the row has other open firings than the post's, all of which have begun after the post's end. */
+static bool ends_before_other_firings(const struct kap_active_alert *o, const struct kap_post *p)
+{
+    size_t nlater = 0;
+    for (const struct kap_alert_source *s = o->sources; s < o->sources + o->nsources; s++) {
+        if (s->level == KAP_LEVEL_OK || s->time_ns == p->starts_ns)
+            continue;
+        if (s->time_ns < p->ends_ns || kap_alert_source_is_of_task(s))
+            return false;
+        nlater++;
+    }
+    return nlater > 0;
+}
+
 /* Handles a post whose end has passed. A resolution without a start time names no episode, so it must not end one that
  * was posted after its arrival. */
 static void apply_ended_post(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_post *p,
@@ -369,11 +391,18 @@ static void apply_ended_post(struct kap_topics *ts, struct kap_active_alert *o, 
     if (postpones_end(ts, p, previous_ns)) {
         if (p->ends_ns > previous_ns)
             extend_firing(ts, o, p, effects);
-    } else if (may_be_lapsed_firing(ts, o, p)) {
-        await_repetition(ts, o, p, effects);
-    } else if (p->starts_ns || !is_clearly_before(p->ev->time_ns, get_latest_arrival(ts, o))) {
-        resolve_posted(ts, o, p, effects);
+        return;
     }
+    const bool is_old = is_overtaken(ts, o, p), may_be_firing = may_be_lapsed_firing(ts, o, p);
+    if (is_old && o->level != KAP_LEVEL_OK && o->timestamps.began_ns < p->ev->time_ns &&
+        (p->starts_ns ? ends_before_other_firings(o, p) : !may_be_firing))
+        kap_repetitions_begin_new_outage(ts, o, effects);
+    if (is_old && !p->starts_ns)
+        return;
+    if (may_be_firing)
+        await_repetition(ts, o, p, effects);
+    else
+        resolve_posted(ts, o, p, effects);
 }
 
 /* --- Firing posts that have waited --- */
@@ -404,12 +433,35 @@ static bool precedes_end(struct kap_topics *ts, const struct kap_active_alert *o
            (!is_by_user || kap_absence_has_delayed(ts, ended_ns));
 }
 
-/* Executes a close that has overtaken the post which has just opened its alert. */
+static void store_close(struct kap_topics *ts, struct kap_str id, int64_t closed_ns)
+{
+    struct kap_alert_table *table = &ts->table;
+    if (table->closes && kap_map_len(table->closes) == REMEMBERED_CLOSES_MAX && !kap_absence_lasts(&table->absence))
+        kap_posted_forget_closes(ts);
+    if (!table->closes)
+        table->closes = kap_map_new();
+    int64_t *time_ns = kap_map_get(table->closes, id);
+    if (!time_ns && kap_map_len(table->closes) < REMEMBERED_CLOSES_MAX) {
+        time_ns = KAP_NEW(int64_t);
+        (void)kap_map_put(table->closes, id, time_ns);
+    }
+    if (time_ns)
+        *time_ns = KAP_MAX(*time_ns, closed_ns);
+}
+
+/* Callback for kap_sources_end() that ends each source, and keeps the alert's message. */
+static const char *end_without_reason(void *ctx, const struct kap_alert_source *s)
+{
+    return "";
+}
+
+/* Executes a close or resolution that has overtaken the post which has just opened its alert. */
 static void apply_remembered_close(struct kap_topics *ts, const struct kap_post *p, struct kap_effects *effects)
 {
     const int64_t *closed_ns = ts->table.closes ? kap_map_get(ts->table.closes, p->ev->id) : NULL;
-    if (closed_ns && has_waited_since_before(ts, p, *closed_ns))
-        kap_posted_close(ts, &(struct kap_close){ p->ev->id, *closed_ns, .has_waited = true }, effects);
+    struct kap_active_alert *o = closed_ns ? kap_row_find(ts, p->ev->topic, p->ev->id) : NULL;
+    if (o && o->level != KAP_LEVEL_OK && has_waited_since_before(ts, p, *closed_ns))
+        kap_sources_end_at(ts, o, *closed_ns, effects, end_without_reason, NULL);
 }
 
 /* --- Applying a post --- */
@@ -454,7 +506,11 @@ void kap_posted_apply(struct kap_topics *ts, const struct kap_post *p, struct ka
     } else if (fires && !is_from_lagging_sender(ts, o, p) && !precedes_end(ts, o, p)) {
         open_posted(ts, p, effects);
         apply_remembered_close(ts, p, effects);
-    } else if (ends && o) {
+    } else if (ends && !is_open && !(o && p->starts_ns)) {
+        /* A firing post may still be waiting at another member. A row remembers the resolution of a start time itself.
+         */
+        store_close(ts, p->ev->id, KAP_MIN(p->ev->time_ns, kap_clock_wall(ts->opts.clock)));
+    } else if (ends) {
         apply_ended_post(ts, o, p, effects);
     }
 }
@@ -470,12 +526,6 @@ static struct kap_active_alert *find_next_open_row(const struct kap_topics *ts, 
             return st->active_alert;
     }
     return NULL;
-}
-
-/* Callback for kap_sources_end() that ends each source, and keeps the alert's message. */
-static const char *end_without_reason(void *ctx, const struct kap_alert_source *s)
-{
-    return "";
 }
 
 /* Makes an alert that was closed at `closed_ns` and posted again count as a new one. Its acknowledgement ends, and the
@@ -495,22 +545,6 @@ static bool is_open_ended_row(const struct kap_active_alert *o)
 {
     const struct kap_alert_rule rule = kap_rule_read(o->rule);
     return !o->is_published && kap_str_is(rule.node, KAP_POSTED_RUN) && !kap_str_is(rule.run, KAP_POSTED_RUN);
-}
-
-static void store_close(struct kap_topics *ts, struct kap_str id, int64_t closed_ns)
-{
-    struct kap_alert_table *table = &ts->table;
-    if (table->closes && kap_map_len(table->closes) == REMEMBERED_CLOSES_MAX && !kap_absence_lasts(&table->absence))
-        kap_posted_forget_closes(ts);
-    if (!table->closes)
-        table->closes = kap_map_new();
-    int64_t *time_ns = kap_map_get(table->closes, id);
-    if (!time_ns && kap_map_len(table->closes) < REMEMBERED_CLOSES_MAX) {
-        time_ns = KAP_NEW(int64_t);
-        (void)kap_map_put(table->closes, id, time_ns);
-    }
-    if (time_ns)
-        *time_ns = KAP_MAX(*time_ns, closed_ns);
 }
 
 /* The recovery gets the time of the close's arrival, so that a later post still counts if it has waited too. */

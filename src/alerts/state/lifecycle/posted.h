@@ -7,7 +7,8 @@
  *
  * Posts and closes count in the order of their arrival, even if they have *waited*: in a socket, which the receiving
  * member measures, or at a member that was absent (absence.h). The arrival of a request that has not waited is not
- * compared, so that a member with a slow clock can still open and close alerts.
+ * compared, so that a member with a slow clock can still open and close alerts. An end that a newer post has overtaken
+ * shows that the present outage is a new one, which the old acknowledgement must not cover.
  *
  * A post's `startsAt` and `endsAt` are compared with those of earlier posts where possible, and not with this server's
  * clock, which may be wrong.
@@ -32,7 +33,7 @@ enum { KAP_OPEN_ENDED_ROWS_MAX = 100000 };
 struct kap_post {
     struct kap_event *ev;
     int64_t starts_ns, ends_ns;
-    /* How long the post of an open-ended alert has waited at the member that received it, or 0. */
+    /* How long the post has waited at the member that received it, or 0. */
     int64_t waited_ns;
 };
 
@@ -54,15 +55,16 @@ struct kap_close {
 void kap_posted_close(struct kap_topics *ts, const struct kap_close *c, struct kap_effects *effects);
 /* Remembers a close if a member is absent. Only that member may have the alert, or may receive it again. */
 void kap_posted_remember_close(struct kap_topics *ts, const struct kap_close *c);
-/* Frees the remembered closes. Outside of an absence, those are the closes that have found no open alert. */
+/* Frees the remembered closes. Outside of an absence, those are the closes and resolutions that have found no open
+ * alert. */
 void kap_posted_forget_closes(struct kap_topics *ts);
 /* Passes the remembered closes to the leader, and forgets them. Call it on the driver's thread, without the lock. */
 void kap_posted_repeat_closes(struct kap_topics *ts);
 
 /* --- For any thread, without the lock --- */
 
-/* Appends the command that posts an open-ended alert whose request has waited for `waited_ns`. */
-void kap_command_post_open_ended(const struct kap_event *ev, int64_t waited_ns, struct kap_buf *out);
+/* Like kap_command_post(), for a post that has waited. A leader of release 0.7.0 would ignore this command. */
+void kap_command_waited_post(const struct kap_post *p, struct kap_buf *out);
 /* Appends the command that calls kap_posted_close() on the leader. */
 void kap_command_close(const struct kap_close *c, struct kap_buf *out);
 /* Returns a topic in which an alert with this ID is open, or NULL if there is none. */

@@ -44,6 +44,7 @@ enum command {
     WAITED_CLOSE,
     FAILED_PING = 36,
     FIRING_RULE,
+    WAITED_POST,
     ANNOTATE = 40,
     FORWARD,
     MAY_HAVE_ARRIVED,
@@ -656,25 +657,34 @@ void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t end
     kap_event_encode(ev, out);
 }
 
-/* The event takes the rest of the command, and such an alert has no end. So the wait is added to KAP_NO_EXPIRY_NS. */
-void kap_command_post_open_ended(const struct kap_event *ev, int64_t waited_ns, struct kap_buf *out)
+void kap_command_waited_post(const struct kap_post *p, struct kap_buf *out)
 {
-    kap_command_post(ev, 0, KAP_NO_EXPIRY_NS + waited_ns, out);
+    kap_add_u64(out, WAITED_POST);
+    add_time(out, p->waited_ns);
+    add_time(out, p->starts_ns);
+    add_time(out, p->ends_ns);
+    kap_event_encode(p->ev, out);
+}
+
+static void read_and_post(struct kap_topics *ts, struct kap_reader *r, int64_t waited_ns, struct kap_effects *effects)
+{
+    struct kap_post p = { .starts_ns = (int64_t)kap_get_le64(r, "number"), .waited_ns = waited_ns };
+    p.ends_ns = (int64_t)kap_get_le64(r, "number");
+    if (r->bad || kap_event_decode(r->in, &p.ev, NULL) != KAP_OK)
+        return;
+    kap_heartbeats_note_post(ts, p.ev, waited_ns, effects);
+    kap_posted_apply(ts, &p, effects);
+    kap_event_unref(p.ev);
 }
 
 static void execute_post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
-    struct kap_post p = { .starts_ns = (int64_t)kap_get_le64(r, "number") };
-    p.ends_ns = (int64_t)kap_get_le64(r, "number");
-    if (r->bad || kap_event_decode(r->in, &p.ev, NULL) != KAP_OK)
-        return;
-    if (kap_event_is_open_ended(p.ev) && p.ends_ns > KAP_NO_EXPIRY_NS) {
-        p.waited_ns = p.ends_ns - KAP_NO_EXPIRY_NS;
-        p.ends_ns = KAP_NO_EXPIRY_NS;
-    }
-    kap_heartbeats_note_post(ts, p.ev, effects);
-    kap_posted_apply(ts, &p, effects);
-    kap_event_unref(p.ev);
+    read_and_post(ts, r, 0, effects);
+}
+
+static void execute_waited_post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    read_and_post(ts, r, get_wall_time(r), effects);
 }
 
 void kap_command_close(const struct kap_close *c, struct kap_buf *out)
@@ -806,6 +816,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [UNANSWERED] = execute_unanswered,
         [CALL_WITHOUT_KEY] = execute_call_without_key,
         [POST] = execute_post,
+        [WAITED_POST] = execute_waited_post,
         [FORWARD] = execute_forward,
         [CLOSE] = execute_close,
         [WAITED_CLOSE] = execute_waited_close,

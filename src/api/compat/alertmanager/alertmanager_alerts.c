@@ -38,8 +38,8 @@ struct admission {
     enum kap_memory_pressure pressure;
     /* The number of alerts that were refused for lack of memory. */
     size_t nrefused;
-    /* A user has ended one of the alerts while the request waited. */
-    bool is_outdated;
+    /* The request has waited at this member, and a user has ended one of its alerts meanwhile. */
+    bool has_waited, is_outdated;
 };
 
 /* --- One alert --- */
@@ -211,15 +211,14 @@ static enum kap_status submit_alert(const struct kap_api *api, struct admission 
         st = kap_api_admit_posted(api, limits->rq, alert.event, json_object_get(json, "labels"), limits->pressure, err);
         limits->nrefused += st != KAP_OK;
     }
-    KAP_AUTO_BUF struct kap_buf command = { 0 };
     if (st == KAP_OK && precedes_end_by_user(api, alert.event, now_ns)) {
         limits->is_outdated = true;
     } else if (st == KAP_OK && !repeats_ended_alert(api, &alert, now_ns)) {
         if (limits->rq)
             kap_expired_posts_check(limits->rq, alert.event, alert.starts_ns, alert.ends_ns,
                                     kap_clock_mono(api->clock));
-        kap_command_post(alert.event, alert.starts_ns, alert.ends_ns, &command);
-        kap_alerts_send_command(api->alerts, kap_buf_str(&command));
+        const int64_t waited_ns = limits->has_waited ? KAP_MAX(kap_clock_wall(api->clock) - now_ns, 0) : 0;
+        kap_api_send_post(api, &(struct kap_post){ alert.event, alert.starts_ns, alert.ends_ns, waited_ns });
     }
     kap_event_unref(alert.event);
     return st;
@@ -294,6 +293,7 @@ static void submit_alerts(const struct kap_api *api, struct admission *limits, j
     const int64_t now_ns = kap_clock_wall(api->clock) - KAP_MAX(delay_ns - longest_tick_ns, 0);
     struct kap_error err;
     bool has_leader = true;
+    limits->has_waited = delay_ns > 0;
     for (size_t i = 0; i < json_array_size(alerts); i++) {
         if (limits->rq && i % ALERTS_PER_MEASUREMENT == 0) {
             /* Alerts take their memory only when the leader has applied them. */

@@ -99,6 +99,14 @@ static bool is_rise_reported(const struct group *g, const struct kap_alert_verdi
            v->time_ns < (g->kind == ALERTED ? g->alerted->last_ns : g->last_ns);
 }
 
+/* Returns true if the verdict shows that the open alert had ended before its newer points. They are then a new problem,
+ * which the old acknowledgement must not cover. */
+static bool is_overtaken_recovery(const struct kap_node *n, const struct group *g, const struct kap_alert_verdict *v)
+{
+    return v->level == KAP_LEVEL_OK && alert_current_level(g) != KAP_LEVEL_OK && g->event_level != KAP_LEVEL_OK &&
+           v->time_ns > g->alerted->first_ns && is_overtaken(n, v->time_ns, g->alerted->seen_ns);
+}
+
 /* Returns true if the verdict must be ignored because a window above the node is not full, because it would lower a
  * level that is more recent, or because its group is retired. */
 static bool is_verdict_ignored(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
@@ -141,12 +149,11 @@ static struct kap_event *make_due_event(struct kap_node *n, struct state *s, str
     return is_due ? alert_make_event(n, s, sub, v, id, p) : NULL;
 }
 
-/* Returns to the `level` of the newest point, after the overtaken point `p` has raised it. The newest point is not
- * kept, so the event has the data of `p`, and its message says why. */
+/* Repeats the verdict of the newest point, after the overtaken point `p` has shown another level. The newest point is
+ * not kept, so the event has the data of `p`, and its message says why. */
 static void restore_level(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
-                          const struct kap_point *p, enum kap_level level)
+                          const struct kap_point *p, struct kap_alert_verdict v)
 {
-    struct kap_alert_verdict v = { .time_ns = g->certain_ns, .level = level };
     struct kap_event *ev = make_due_event(n, s, g, sub, &v, p);
     if (!ev)
         return;
@@ -164,6 +171,12 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
     alert_follow_table_end(n, s, g, sub, p->time_ns);
     const enum level_certainty certainty = alert_evaluate_level(n, s, p, g, &v.level);
     const bool is_ignored = certainty == LEVEL_UNKNOWN && (!s->cfg->recovers_on_error || continues_previous(g, p));
+    if (certainty == LEVEL_CERTAIN && is_overtaken_recovery(n, g, &v)) {
+        g->alerted->data.is_renewal_due = true;
+        restore_level(n, s, g, sub, p,
+                      (struct kap_alert_verdict){ .time_ns = g->alerted->seen_ns, .level = alert_current_level(g) });
+        return;
+    }
     if (is_ignored)
         v.level = alert_current_level(g);
     else if (is_verdict_ignored(n, s, g, sub->group, &v, p->time_ns))
@@ -191,7 +204,7 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
         alert_pass_point(n, s, p, ev);
     kap_event_unref(ev);
     if (is_over)
-        restore_level(n, s, g, sub, p, former);
+        restore_level(n, s, g, sub, p, (struct kap_alert_verdict){ .time_ns = g->certain_ns, .level = former });
 }
 
 /* Ends the alerts of the group's other event IDs that an OK message has superseded (see alert_ids.c). Their recoveries

@@ -99,16 +99,33 @@ static void report_failure(struct world *w, int64_t time_ns, int64_t waited_ns)
     execute(w, &command);
 }
 
-WORLD_TEST(a_failure_that_has_waited_alerts_unless_a_success_has_come_meanwhile)
+WORLD_TEST(a_failure_that_a_success_has_overtaken_is_reported_once_and_ends)
 {
     add_handler(w, "log", "");
     declare_heartbeat(w, HOURLY);
     ping_at(w, w->now_ns);
     advance(w, 10 * KAP_S);
     report_failure(w, w->now_ns - 20 * KAP_S, 20 * KAP_S);
+    advance(w, KAP_S);
+    SENT(w, "log:CRITICAL log:OK");
+    report_failure(w, w->now_ns - 19 * KAP_S, 19 * KAP_S);
     SENT(w, "");
     /* This one is newer than the success, although its member's clock is slow. */
     report_failure(w, w->now_ns - KAP_MINUTE, 5 * KAP_S);
+    SENT(w, "log:CRITICAL");
+}
+
+WORLD_TEST(a_success_that_a_failure_has_overtaken_makes_that_a_new_outage)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    report_failure(w, w->now_ns, 0);
+    acknowledge(w, row_of("t", "heartbeat:backup"), "ann", (struct kap_silence_alert){ 0 });
+    advance(w, KAP_MINUTE);
+    report_failure(w, w->now_ns, 0);
+    SENT(w, "log:CRITICAL");
+    ping_at(w, w->now_ns - 10 * KAP_S);
+    ping_at(w, w->now_ns - 9 * KAP_S);
     SENT(w, "log:CRITICAL");
 }
 

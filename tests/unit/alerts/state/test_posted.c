@@ -534,7 +534,7 @@ static void create_after_wait(struct world *w, int64_t waited_ns, int64_t behind
     w->now_ns -= waited_ns + behind_ns;
     struct kap_event *ev = make_open_ended(w, "t", "x", KAP_LEVEL_CRITICAL);
     w->now_ns += waited_ns + behind_ns;
-    kap_command_post_open_ended(ev, waited_ns, &command);
+    kap_command_waited_post(&(struct kap_post){ ev, 0, KAP_NO_EXPIRY_NS, waited_ns }, &command);
     kap_event_unref(ev);
     execute(w, &command);
 }
@@ -598,6 +598,66 @@ WORLD_TEST(an_old_resolution_without_a_start_does_not_end_the_next_outage)
     advance(w, 10 * KAP_S);
     post_expiring(w, KAP_HOUR);
     post_event(w, waiting, ends_ns);
+    SENT(w, "log:CRITICAL");
+}
+
+/* Posts "DiskFull" as it has arrived `waited_ns` ago. It is resolved if `lasts_ns` is 0. */
+static void post_after_wait(struct world *w, int64_t starts_ns, int64_t lasts_ns, int64_t waited_ns)
+{
+    struct kap_buf command = { 0 };
+    w->now_ns -= waited_ns;
+    const struct kap_post post = { make_expiring(w, "t", lasts_ns), starts_ns, w->now_ns + lasts_ns, waited_ns };
+    w->now_ns += waited_ns;
+    kap_command_waited_post(&post, &command);
+    kap_event_unref(post.ev);
+    execute(w, &command);
+}
+
+static void check_overtaken_resolution(struct world *w, bool has_start)
+{
+    const int64_t first_ns = has_start ? w->now_ns : 0;
+    add_handler(w, "log", "");
+    post_after_wait(w, first_ns, KAP_HOUR, 0);
+    acknowledge(w, row_of("t", "DiskFull"), "ann", (struct kap_silence_alert){ 0 });
+    advance(w, KAP_MINUTE);
+    post_after_wait(w, has_start ? w->now_ns : 0, KAP_HOUR, 0);
+    SENT(w, "log:CRITICAL");
+    post_after_wait(w, first_ns, 0, KAP_S);
+    SENT(w, "log:CRITICAL");
+    post_after_wait(w, first_ns, 0, KAP_S);
+    advance(w, 10 * KAP_MINUTE);
+    SENT(w, "");
+}
+
+WORLD_TEST(a_resolution_that_a_post_has_overtaken_makes_that_a_new_outage)
+{
+    check_overtaken_resolution(w, true);
+}
+
+WORLD_TEST(a_resolution_that_a_post_without_a_start_has_overtaken_makes_that_a_new_outage)
+{
+    check_overtaken_resolution(w, false);
+}
+
+WORLD_TEST(the_overtaken_resolution_of_one_of_two_senders_is_no_new_outage)
+{
+    const int64_t first_ns = w->now_ns;
+    add_handler(w, "log", "");
+    post_after_wait(w, first_ns, KAP_HOUR, 0);
+    advance(w, KAP_MINUTE);
+    post_after_wait(w, first_ns + KAP_S, KAP_HOUR, 0);
+    post_after_wait(w, first_ns, 0, 10 * KAP_S);
+    SENT(w, "log:CRITICAL");
+}
+
+WORLD_TEST(a_resolution_that_has_overtaken_the_first_post_ends_the_alert)
+{
+    add_handler(w, "log", "");
+    post_expiring(w, 0);
+    advance(w, 10 * KAP_S);
+    post_after_wait(w, 0, KAP_HOUR, 20 * KAP_S);
+    SENT(w, "log:CRITICAL log:OK");
+    post_after_wait(w, 0, KAP_HOUR, 5 * KAP_S);
     SENT(w, "log:CRITICAL");
 }
 

@@ -1021,6 +1021,14 @@ TEST(a_problem_that_only_overtaken_points_show_is_reported_once_and_ended)
     expect_after_wait(WAITED_RULE ".stateChangesOnly()", "3", "0", "3 2", "");
 }
 
+TEST(an_overtaken_recovery_begins_the_alert_anew_once)
+{
+    expect_after_wait(WAITED_RULE ".stateChangesOnly()", "3", "3", "0 0 3 0", "CRITICAL CRITICAL 30 0\n");
+    /* These points are from before the outage, or show no end of it. */
+    expect_after_wait(WAITED_RULE ".stateChangesOnly()", "0", "3", "0 0", "");
+    expect_after_wait(WAITED_RULE ".stateChangesOnly()", "3", "3", "2 other=1", "");
+}
+
 TEST(a_problem_that_has_waited_stays_open_unless_a_newer_point_shows_its_end)
 {
     static const char *const open = "CRITICAL OK 20 0\n";
