@@ -141,6 +141,18 @@ class WaitingWrites(unittest.TestCase):
         self.expect(levels | {'plain brief': ['CRITICAL', 'OK'], 'plain down': ['CRITICAL'],
                               'plain worse': ['WARNING', 'OK', 'CRITICAL', 'OK']})
 
+    def test_a_recovery_that_has_waited_ends_the_acknowledgement_of_the_next_outage(self):
+        self.start(2, suspends_leader=False)
+        self.write(('again', 1, 0), ('steady', 1, 0))
+        self.expect({'plain again': ['CRITICAL'], 'plain steady': ['CRITICAL']})
+        self.other.post('/alerts/take', {'alerts': [{'topic': 'hosts', 'id': f'plain {host}'} for host in ('again', 'steady')], 'by': 'ann'})
+        with self.suspend():
+            self.send_datagram(('steady', 1, 1), ('again', 0, 1))
+            time.sleep(3)
+            self.write(('again', 1, 2), ('steady', 1, 2))
+        wait_equal('the pages', lambda: sorted((d.event['id'], d.event['level']) for d in self.pages.all() if 'marker' not in d.event['id']),
+                   [('plain again', 'CRITICAL')] * 2 + [('plain steady', 'CRITICAL')], 60)
+
     def test_datagrams_at_a_follower(self):
         self.start(3, suspends_leader=False)
         self.play_overtaken_points(self.send_datagram)
