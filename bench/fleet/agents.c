@@ -182,9 +182,11 @@ static ssize_t receive_bytes(struct connection *c, char *to, size_t bytes)
     return n ? n : -1;
 }
 
-/* Sends as much of the request as the socket takes. An error shows as an event of the socket. */
+/* Sends as much of the request as the socket takes, once the handshake is complete. An error shows as an event of the socket. */
 static void send_request(const struct fleet *f, struct agent *a)
 {
+    if (a->current->tls && SSL_do_handshake(a->current->tls) != 1)
+        return;
     size_t bytes;
     const char *request = format_request(f, a, &bytes) + a->sent_bytes;
     const size_t rest = bytes - a->sent_bytes;
@@ -349,6 +351,9 @@ void secure_fleet(struct fleet *f, const char *token)
 {
     f->tls = SSL_CTX_new(TLS_client_method());
     require(f->tls, "SSL_CTX_new");
+    /* Go's client uses this curve. With P-384, which a system may prefer, this thread makes 200 handshakes a second. */
+    require(SSL_CTX_set1_groups_list(f->tls, "X25519"), "SSL_CTX_set1_groups_list");
+    SSL_CTX_set_read_ahead(f->tls, 1);
     snprintf(f->authorization, sizeof f->authorization, "Authorization: Token %s\r\n", token);
 }
 
