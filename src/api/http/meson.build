@@ -10,6 +10,7 @@ sources += files(
     'http_thread.c',
     'httpd.c',
     'idempotency.c',
+    'library_calls.c',
     'long_response.c',
     'origin.c',
     'request.c',

@@ -5,8 +5,8 @@
  * all pages resident, and it has no option against that. Releasing them afterwards would add nine page faults to each
  * request, or 5 % to the server's processor time.
  *
- * So the library's calls of memset() are bound to a function with the same result that leaves zeros unwritten. Nothing
- * depends on the library's structures, and no other code of the process is affected. */
+ * So the library's calls of memset() are bound to a function with the same result that leaves zeros unwritten
+ * (library_calls.h). */
 #ifndef KAP_API_HTTP_SPARSE_BUFFERS_H
 #define KAP_API_HTTP_SPARSE_BUFFERS_H
 
