@@ -8,7 +8,6 @@
 #include "base/text/str.h"
 #include "base/time/clock.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -36,6 +35,8 @@ struct kap_acceptor {
     struct deferred_list agents, others;
     /* The monotonic time since which connections have been deferred without a break. */
     int64_t deferring_since_ns;
+    /* The monotonic time at which all deferred connections were last checked for clients that have left. */
+    int64_t checked_ns;
     /* The monotonic time at which to accept again after a shortage, or 0 if there is none. */
     int64_t retry_at_ns;
 };
@@ -128,17 +129,20 @@ static void free_deferred_list(struct deferred_list *list)
     kap_free(list->sockets);
 }
 
-/* Passes the newest connection of a list to the library, as its client is the most likely one to wait for the end. */
+/* Passes the newest connection of a list to the library, as its client is the most likely one to wait for the end.
+ * Those whose clients have left are closed instead. */
 static void resume_newest_connection(struct kap_acceptor *a, struct deferred_list *list)
 {
-    assert(list->n > 0);
-    const int fd = list->sockets[--list->n].fd;
-    struct sockaddr_storage address;
-    socklen_t size = sizeof address;
-    if (getpeername(fd, (struct sockaddr *)&address, &size) == 0)
-        (void)MHD_add_connection(a->options.daemon, fd, (struct sockaddr *)&address, size);
-    else
-        close(fd);
+    while (list->n > 0) {
+        struct pollfd *newest = &list->sockets[--list->n];
+        struct sockaddr_storage address;
+        socklen_t size = sizeof address;
+        if (poll(newest, 1, 0) <= 0 && getpeername(newest->fd, (struct sockaddr *)&address, &size) == 0) {
+            (void)MHD_add_connection(a->options.daemon, newest->fd, (struct sockaddr *)&address, size);
+            return;
+        }
+        close(newest->fd);
+    }
 }
 
 /* --- New connections --- */
@@ -187,14 +191,19 @@ void kap_acceptor_run_pass(struct kap_acceptor *a, bool is_listener_idle)
     if (read_mono() - a->deferring_since_ns >= PROBLEM_AFTER_NS)
         report_waiting("more HTTPS clients connect than the server can complete TLS handshakes for: use a certificate "
                        "with an ECDSA key, let clients keep their connections, or add processors");
-    close_abandoned_connections(&a->others);
-    close_abandoned_connections(&a->agents);
-    if (a->agents.n > 0) { /* A person or a sender may share an agent's address, so these never wait for all others. */
+    if (read_mono() - a->checked_ns >= KAP_CONNECTION_PATIENCE_NS) {
+        a->checked_ns = read_mono();
+        close_abandoned_connections(&a->others);
+        close_abandoned_connections(&a->agents);
+    }
+    /* A person or a sender may share an agent's address, so these never wait for all others. But only one of them is
+     * resumed in a pass. More would make everybody wait for each pass, and the connected agents give up too. */
+    if (a->agents.n > 0) {
         resume_newest_connection(a, &a->agents);
         passed++;
     }
-    for (; passed < KAP_ACCEPTS_PER_PASS && count_deferred(a) > 0; passed++)
-        resume_newest_connection(a, a->others.n ? &a->others : &a->agents);
+    for (; passed < KAP_ACCEPTS_PER_PASS && a->others.n > 0; passed++)
+        resume_newest_connection(a, &a->others);
 }
 
 int kap_acceptor_get_descriptor(const struct kap_acceptor *a)
