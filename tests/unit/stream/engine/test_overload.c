@@ -296,6 +296,24 @@ TEST(a_slowed_worker_pauses_but_still_alerts)
     kap_engine_free(s.engine);
 }
 
+TEST(a_slowed_worker_fires_the_timers_of_all_its_tasks)
+{
+    static const char *const tasks[] = { "t", "u", "v", "w", "x" }; /* There are two workers. */
+    struct server s;
+    open_server(&s, (struct kap_engine_limits){ 0 }, false);
+    for (size_t i = 0; i < KAP_COUNT(tasks); i++)
+        start_task(&s, tasks[i], BY_HOST "|deadman(0.0, 1m).stateChangesOnly().topic('t')", KAP_STR(""));
+    write_lines(&s, "m,host=a v=1\nm,host=b v=1");
+    pass_minutes(&s, 1);
+    write_lines(&s, "m,host=a v=1");
+    kap_engine_slow_workers(s.engine, 10 * KAP_MINUTE);
+    pass_minutes(&s, 1);
+    for (size_t i = 0; i < KAP_COUNT(tasks); i++) /* Each round of messages is followed by a timer. */
+        kap_engine_drain(s.engine);
+    assert_int_equal(s.events, KAP_COUNT(tasks)); /* b is dead */
+    kap_engine_free(s.engine);
+}
+
 TEST(an_input_of_another_member_is_missing_until_its_notice_expires)
 {
     struct server s;
