@@ -93,6 +93,8 @@ struct kap_admission {
     unsigned accepted;
     /* The longest time for which a new write of this pass has waited in the kernel. */
     int64_t lag_ns;
+    /* A queue was strict at the end of the latest pass. */
+    bool is_strict;
 };
 
 struct kap_admission *kap_admission_new(void)
@@ -437,6 +439,11 @@ bool kap_admission_has_waited_unread(const struct kap_request *rq)
     return rq->ticket.lag_ns > 0;
 }
 
+bool kap_admission_is_strict(const struct kap_admission *a)
+{
+    return a->is_strict;
+}
+
 uint64_t kap_admission_get_pass(const struct kap_admission *a)
 {
     return a->pass;
@@ -454,11 +461,13 @@ bool kap_admission_end_pass(struct kap_admission *a)
     a->pass++;
     a->previous_readers = a->readers;
     a->readers = 0;
+    a->is_strict = false;
     for (struct kap_admission_queue *q = LIST_FIRST(&a->queues), *next; q; q = next) {
         next = LIST_NEXT(q, link);
         if (q->length)
             serve_queue(a, q, now_ns);
         has_queued |= q->length > 0;
+        a->is_strict |= now_ns < q->strict_until_ns;
         if (q->tickets == 0 && now_ns >= q->strict_until_ns)
             free_queue(q);
     }

@@ -61,6 +61,8 @@ struct kap_admission *kap_admission_new(void);
 void kap_admission_free(struct kap_admission *a); /* All requests must have ended. */
 /* Begins a pass. Call it each time before the thread serves its ready connections. */
 void kap_admission_begin_pass(struct kap_admission *a);
+/* Returns whether a write was refused for lack of time so recently that waiting in the kernel counts as queued. */
+bool kap_admission_is_strict(const struct kap_admission *a);
 /* Returns the number of the current pass, which is never 0. */
 uint64_t kap_admission_get_pass(const struct kap_admission *a);
 void kap_admission_count_connection(struct kap_admission *a); /* Counts a connection that was accepted in this pass. */

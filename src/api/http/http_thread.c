@@ -5,6 +5,7 @@
 
 #include "api/http/admission.h"
 #include "api/http/handshakes.h"
+#include "api/http/library_calls.h"
 #include "base/memory/mem.h"
 #include "base/threads/thread.h"
 #include "base/threads/wakeups.h"
@@ -14,6 +15,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdbool.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -22,6 +24,8 @@
 
 /* The interval of the watches, and the longest sleep while there are watches or queued writes. */
 enum { WATCH_MS = 200 };
+/* The thread takes this many events at a time from an epoll set. */
+enum { EVENTS_PER_PASS = 64 };
 
 /* Small writes are gathered. Agents such as Telegraf keep their connections open and write every few seconds. Waking
  * threads and cluster members for each such write, and loading each task into the processor's caches, costs more than
@@ -32,7 +36,7 @@ enum { WATCH_MS = 200 };
  * - for NO_PAUSE_NS after it has read from a client that is new, sends a large body, or was idle for less than
  *   AGENT_IDLE_NS (0.9 s), as when it sends one request after another. That time ends when all these clients have
  *   closed their connections, as health checks do;
- * - while writes are queued for admission.
+ * - while writes are queued for admission, or are a backlog in the kernel.
  *
  * Only agents wait. A pause ends as soon as a client connects, or sends data on a connection whose latest request was
  * not a write. */
@@ -48,12 +52,14 @@ struct kap_http_thread {
     pthread_t thread;
     /* An eventfd that interrupts the thread's poll(). */
     int wake;
-    /* An epoll set of the sockets that end a pause. It is edge-triggered, so a socket that the library leaves unread
-     * causes no busy loop. */
+    /* An epoll set of the sockets that end a pause, and go before a backlog. It is edge-triggered, so a socket that the
+     * library leaves unread causes no busy loop. Its events point to the library's connections. */
     int interactive_sockets;
     _Atomic bool is_stopping;
     /* The thread had MANY_CONNECTIONS or more after its latest pass. */
     bool has_many_connections;
+    /* The latest pass has left ready sockets for the following ones. */
+    bool has_backlog;
     /* The list of active watches, and when they were last called. */
     struct kap_http_watch *watches;
     int64_t watched_ns;
@@ -106,28 +112,28 @@ void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns
     }
 }
 
-void kap_http_thread_note_close(const struct kap_client_pace *client)
-{
-    struct kap_http_thread *t = current;
-    kap_handshake_end(client->handshake);
-    if (t && client->urgent_ns >= t->no_pause_since_ns && --t->urgent_clients == 0)
-        t->no_pause_until_ns = 0;
-}
-
-/* Adds a socket to those that end a pause, or removes it. Returns false if the kernel refuses that. */
-static bool set_interactive(const struct kap_http_thread *t, int fd, bool is_interactive)
-{
-    struct epoll_event event = { .events = EPOLLIN | EPOLLET };
-    return epoll_ctl(t->interactive_sockets, is_interactive ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, fd, &event) == 0;
-}
-
+/* Adds the client's socket to the interactive ones, or removes it. The kernel may refuse the former. */
 static void set_client_interactive(struct kap_client_pace *client, struct MHD_Connection *conn, bool is_interactive)
 {
     if (client->is_interactive == is_interactive)
         return;
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD);
-    if (info && set_interactive(current, info->connect_fd, is_interactive))
+    struct epoll_event event = { .events = EPOLLIN | EPOLLET, .data.ptr = conn };
+    const int operation = is_interactive ? EPOLL_CTL_ADD : EPOLL_CTL_DEL;
+    if (info && epoll_ctl(current->interactive_sockets, operation, info->connect_fd, &event) == 0)
         client->is_interactive = is_interactive;
+}
+
+void kap_http_thread_note_close(struct kap_client_pace *client, struct MHD_Connection *conn)
+{
+    struct kap_http_thread *t = current;
+    kap_handshake_end(client->handshake);
+    if (t == NULL)
+        return;
+    /* Closing would not remove the socket while a child process that is being started still has a copy of it. */
+    set_client_interactive(client, conn, false);
+    if (client->urgent_ns >= t->no_pause_since_ns && --t->urgent_clients == 0)
+        t->no_pause_until_ns = 0;
 }
 
 void kap_http_thread_classify_client(struct kap_client_pace *client, struct MHD_Connection *conn, bool is_interactive)
@@ -182,12 +188,39 @@ bool kap_http_thread_is_in_burst(const struct kap_http_thread *t, uint64_t burst
     return t->is_in_burst && t->burst == burst;
 }
 
-/* Ends the pause for the interactive sockets that are ready. The library reads them in the next pass. */
-static void interrupt_pause(struct kap_http_thread *t)
+/* The library calls this instead of epoll_wait(), again and again while it gets `max` events. It then reads once from
+ * each ready socket, and a new client needs about seven such passes. With thousands of agents waiting, each would take
+ * seconds. So during an overload the library gets as few events as the thread takes from its own sets. The others stay
+ * in the kernel as a backlog, in their order. */
+static int take_ready_sockets(int epoll, struct epoll_event *events, int max, int timeout_ms)
 {
-    struct epoll_event events[64];
-    if (epoll_wait(t->interactive_sockets, events, KAP_COUNT(events), 0) > 0)
-        t->pause_until_ns = kap_clock_mono(&kap_clock_system);
+    struct kap_http_thread *t = current;
+    if (t == NULL || max <= EVENTS_PER_PASS || !kap_admission_is_strict(t->admission))
+        return epoll_wait(epoll, events, max, timeout_ms);
+    const int n = epoll_wait(epoll, events, EVENTS_PER_PASS, timeout_ms);
+    t->has_backlog = n == EVENTS_PER_PASS;
+    return n;
+}
+
+static void bind_library(void)
+{
+    kap_library_call_bind("epoll_wait", (uintptr_t)take_ready_sockets);
+}
+
+/* Makes the library read the ready interactive sockets in its next pass, and returns whether there are any. During an
+ * overload their events may be behind a backlog, but the library regards a resumed connection as ready without one. */
+static bool prefer_interactive_sockets(const struct kap_http_thread *t)
+{
+    struct epoll_event events[EVENTS_PER_PASS];
+    const int n = epoll_wait(t->interactive_sockets, events, KAP_COUNT(events), 0);
+    for (int i = 0; i < n && kap_admission_is_strict(t->admission); i++) {
+        struct MHD_Connection *conn = events[i].data.ptr;
+        if (MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_SUSPENDED)->suspended)
+            continue;
+        MHD_suspend_connection(conn);
+        MHD_resume_connection(conn);
+    }
+    return n > 0;
 }
 
 /* Returns the shorter of two timeouts of poll(), of which -1 is endless. */
@@ -215,8 +248,8 @@ static bool wait_for_work(struct kap_http_thread *t, int library_fd, bool has_qu
         return poll(&fds[2], 1, 0) == 0;
     if (poll(fds, KAP_COUNT(fds), ms) < 0)
         return false;
-    if (pause_ms && fds[0].revents != 0)
-        interrupt_pause(t);
+    if (pause_ms && fds[0].revents != 0 && prefer_interactive_sockets(t))
+        t->pause_until_ns = kap_clock_mono(&kap_clock_system);
     uint64_t count;
     if (fds[1].revents != 0)
         (void)!read(t->wake, &count, sizeof count);
@@ -266,13 +299,16 @@ static void *run_event_loop(void *arg)
         kap_admission_begin_pass(t->admission);
         kap_acceptor_run_pass(t->acceptor, is_listener_idle);
         kap_handshakes_resume_ready(t->handshakes);
+        if (t->has_backlog)
+            (void)prefer_interactive_sockets(t);
+        t->has_backlog = false;
         MHD_run(t->daemon);
         kap_handshakes_suspend_waiting(t->handshakes);
         t->has_many_connections = count_connections(t) >= MANY_CONNECTIONS;
         if (t->watches)
             call_watches(t);
         const bool has_queued_writes = kap_admission_end_pass(t->admission);
-        const int pause_ms = has_queued_writes ? 0 : compute_pause_ms(t);
+        const int pause_ms = has_queued_writes || t->has_backlog ? 0 : compute_pause_ms(t);
         const bool has_held_responses = t->is_burst_awaited;
         /* A pass that interrupts a pause to send responses also reads the writes that have arrived so far. These wait
          * for the rest of the pause, so that a cluster replicates them together with the next ones. */
@@ -301,6 +337,8 @@ static void thread_free(struct kap_http_thread *t)
 enum kap_status kap_http_thread_start(const struct kap_acceptor_options *options, struct kap_http_thread **ret,
                                       struct kap_error *err)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, bind_library);
     struct kap_http_thread *t = KAP_NEW(struct kap_http_thread);
     t->daemon = options->daemon;
     t->acceptor = kap_acceptor_new(options);

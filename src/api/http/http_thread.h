@@ -41,12 +41,12 @@ struct kap_client_pace {
  * pauses (http_thread.c). Call it on the connection thread. */
 void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns);
 /* Reports whether a client is interactive, which means that its latest request was not a write. Such a client never
- * waits for a pause. Call it on the connection thread. */
+ * waits for a pause, or behind the writes of an overload. Call it on the connection thread. */
 void kap_http_thread_classify_client(struct kap_client_pace *client, struct MHD_Connection *conn, bool is_interactive);
 /* Reports a new connection. Call it on the connection thread. */
 void kap_http_thread_note_open(struct kap_client_pace *client, struct MHD_Connection *conn);
 /* Reports that the client's connection is closed. */
-void kap_http_thread_note_close(const struct kap_client_pace *client);
+void kap_http_thread_note_close(struct kap_client_pace *client, struct MHD_Connection *conn);
 
 /* Gathered writes form a burst (base/threads/wakeups.h), whose points go to the input log together at its end. A write
  * must not be acknowledged before that. This function makes the current burst end with this pass, and returns its

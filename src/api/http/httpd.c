@@ -389,7 +389,7 @@ static void on_connection_change(void *ctx, struct MHD_Connection *conn, void **
     struct kap_httpd *h = ctx;
     if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
         if (*socket_ctx) {
-            kap_http_thread_note_close(kap_connection_get_pace(*socket_ctx));
+            kap_http_thread_note_close(kap_connection_get_pace(*socket_ctx), conn);
             kap_connection_close(*socket_ctx);
         }
         *socket_ctx = NULL;
@@ -695,11 +695,12 @@ static enum MHD_Result on_body_complete(struct kap_request *rq)
 }
 
 /* Returns whether the write is refused, but its client has given up. Closing the connection is then cheaper than
- * reading the body and responding. */
+ * reading the body and responding. The kernel is asked only at the first piece. */
 static bool is_refusal_in_vain(const struct kap_request *rq)
 {
-    return rq->ticket.stage == KAP_ADMISSION_REFUSED && kap_request_age_ns(rq) >= KAP_CONNECTION_PATIENCE_NS &&
-           rq->connection && kap_connection_has_given_up(rq->connection);
+    return rq->ticket.stage == KAP_ADMISSION_REFUSED && rq->received_bytes == 0 &&
+           kap_request_age_ns(rq) >= KAP_CONNECTION_PATIENCE_NS && rq->connection &&
+           kap_connection_has_given_up(rq->connection);
 }
 
 /* Processes a piece of the body, or leaves it unread if the write is queued. Telegraf sends pieces of 240 bytes, and
