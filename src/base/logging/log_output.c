@@ -99,19 +99,32 @@ void kap_log_flush(void)
     is_file_hanging = !kap_log_relay_drain(&left_ns);
 }
 
+/* Works like open(), but does not wait for the reader of a named pipe. If there is none, the pipe is opened for reading
+ * too, and keeps its lines for the next one until it is full. */
+static int open_without_waiting(const char *path)
+{
+    const int flags = O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK;
+    int fd = open(path, O_WRONLY | flags, 0640);
+    if (fd < 0 && errno == ENXIO)
+        fd = open(path, O_RDWR | flags, 0640);
+    if (fd >= 0)
+        (void)fcntl(fd, F_SETFL, O_APPEND);
+    return fd;
+}
+
 enum kap_status kap_log_open(const char *path, struct kap_error *err)
 {
     int fd = STDERR_FILENO;
     if (strcmp(path, "STDOUT") == 0) {
         fd = STDOUT_FILENO;
     } else if (strcmp(path, "STDERR") != 0 && path[0] != '\0') {
-        fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
+        fd = open_without_waiting(path);
         if (fd < 0 && errno == ENOENT) {
             const char *name = strrchr(path, '/');
             KAP_AUTO_FREE char *folder = kap_strndup(path, name ? (size_t)(name - path) : 0);
             if (folder[0])
                 KAP_TRY(kap_make_folder(folder, 0755, err));
-            fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
+            fd = open_without_waiting(path);
         }
         if (fd < 0)
             return kap_fail(err, KAP_EIO, "cannot open log file %s: %s", path, strerror(errno));

@@ -91,6 +91,24 @@ TEST(a_missing_folder_is_made)
     assert_int_equal(rmdir(top), 0);
 }
 
+TEST(a_named_pipe_without_a_reader_opens_at_once_and_keeps_its_lines)
+{
+    char folder[TEMP_PATH_BYTES], text[200] = "";
+    struct kap_error err;
+    assert_non_null(mkdtemp(TEMP_PATH(folder, "kap-log-XXXXXX")));
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/pipe", folder);
+    assert_int_equal(mkfifo(path, 0600), 0);
+    OK(kap_log_open(path, &err), &err);
+    kap_log(KAP_LOG_ERROR, "test", "early");
+    const int reader = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    OK(kap_log_open("STDERR", &err), &err);
+    assert_true(read(reader, text, sizeof text - 1) > 0);
+    assert_non_null(strstr(text, "early"));
+    close(reader);
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(rmdir(folder), 0);
+}
+
 /* Three lines into an open file. */
 static void log_to(int fd, const char *path, char *ret, size_t size)
 {
