@@ -46,8 +46,7 @@ enum kap_status kap_api_check_no_pause(const struct kap_api *api, const struct k
     if (waited_ns && api->cluster_input && kap_cluster_input_has_members(api->cluster_input) &&
         kap_pauses_find_longest(kap_clock_mono(&kap_clock_system) - waited_ns))
         return kap_fail(err, KAP_ESTATE,
-                        "nothing was done, as this member was suspended while the request was waiting: check the "
-                        "alert, and repeat the action if it still applies");
+                        "this member was suspended while the request was waiting, so check the alert and try again");
     return KAP_OK;
 }
 
