@@ -39,6 +39,7 @@ class Figures(test_review.History):
             wait_for('the alert is acknowledged', lambda: self.acknowledge(host, 'ann') or True)
         self.server.post('/alerts/release', {'alerts': [{'topic': 'disk', 'id': 'db-1'}], 'by': 'ann'})
         self.acknowledge('db-1', 'ben')
+        wait_delivered([self.server])  # The release may have caused a page, which has to be sent while it is night.
         self.run_at(days_ago(390, 13))
         for line in 'disk,host=db-1,team=db v=1', 'disk,host=db-2,team=db v=1':
             self.write(line)
