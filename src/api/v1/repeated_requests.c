@@ -30,7 +30,7 @@ struct record {
     struct kap_str content_type, body;
 };
 
-/* One attempt at a request. It is on the stack of the thread that runs it. */
+/* One attempt at a request. The struct is on the stack of the thread that runs the request's route. */
 struct kap_attempt {
     const struct kap_api *api;
     struct kap_request *rq;

@@ -305,7 +305,8 @@ static bool is_twin_entry(const struct kap_nflog_entry *r, const struct kap_hand
            kap_nflog_is_open(r);
 }
 
-/* That incident gets nothing but its recovery, so a higher level, a reminder or a doubt needs a new one. */
+/* The incident that a renamed handler has opened gets only its recovery. So a higher level, a reminder or an uncertain
+ * delivery needs a new incident. */
 bool kap_groups_has_former_incident(struct kap_reconcile *v, const struct kap_handler *h)
 {
     const struct kap_active_alert *o = v->alert;

@@ -420,8 +420,8 @@ void kap_heartbeats_note_failure(struct kap_topics *ts, const struct kap_failed_
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
     const struct kap_state *last = find_state(ts, KAP_STR(KAP_PINGS_TOPIC), name);
     const struct kap_heartbeat_rule *rule = find_rule(ts, name);
-    /* Of the member's clock and the leader's, the one counts that makes the ping newer, so that a slow clock loses no
-     * failure. Only a member that was absent may have kept the ping for longer than it says. */
+    /* The ping gets the later of its arrival times by the member's clock and by the leader's, so that a slow clock
+     * loses no failure. After an absence only the member's time counts, as `waited_ns` may then be too low. */
     const int64_t earliest_ns = kap_absence_has_delayed(ts, ping->time_ns) ? 0 : wall_ns - ping->waited_ns;
     const int64_t time_ns = KAP_MIN(KAP_MAX(ping->time_ns, earliest_ns), wall_ns);
     const bool is_overtaken = last && last->time_ns > time_ns && last->time_ns <= wall_ns;

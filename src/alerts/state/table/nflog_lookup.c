@@ -105,7 +105,7 @@ static void take_over_entry(struct kap_reconcile *v, struct kap_nflog_entry *r, 
                               : r->destination.address && kap_nflog_is_open(r) && kap_reconcile_get_mutes(v))
         kap_nflog_make_due_again(r);
     if (r->handler == h->name && r->destination.address && kap_nflog_is_open(r))
-        kap_nflog_forget_listed_result(r); /* It is that of the former address. */
+        kap_nflog_forget_listed_result(r); /* The listed result belongs to the former address. */
     r->handler = h->name;
 }
 

@@ -136,7 +136,7 @@ struct later_response_search {
     bool found;
 };
 
-/* What an earlier attempt has stored has exactly the time of the arrival, and so does not count. */
+/* An acknowledgement from an earlier attempt has exactly the request's arrival time, and so does not count as later. */
 static void note_later_response(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
     struct later_response_search *search = ctx;
