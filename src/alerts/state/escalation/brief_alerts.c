@@ -36,7 +36,6 @@ void kap_brief_alerts_decide_pages(struct kap_topics *ts, struct kap_active_aler
  * page's entry needs another tag, which the followers learn from the page's note. */
 static void update_tag(struct kap_topics *ts, struct kap_effect *page, struct kap_arena *arena)
 {
-    KAP_AUTO_BUF struct kap_buf note = { 0 };
     struct kap_active_alert *o = kap_row_find(ts, page->row.topic, page->row.id);
     if (!o)
         return;
@@ -44,8 +43,7 @@ static void update_tag(struct kap_topics *ts, struct kap_effect *page, struct ka
     for (struct kap_nflog_entry *entry = o->nflog; entry && entry < o->nflog + o->nflog_count; entry++)
         if (entry->tag == tag && kap_str_eq(kap_sym_str(entry->handler), page->handler))
             entry->tag = kap_notification_tag(o->state->time_ns, page->ev->level, page->ev->nth);
-    kap_alert_table_write_note(o, page, &note);
-    page->note = kap_arena_str(arena, kap_buf_str(&note));
+    page->note = kap_alert_table_make_note(o, page, arena);
     kap_row_note_change(ts, o);
 }
 

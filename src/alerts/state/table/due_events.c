@@ -9,9 +9,10 @@
 #include "alerts/state/table/incident_keys.h"
 #include "alerts/state/table/slots.h"
 
-static bool is_muted_or_off(const struct kap_new_event *e, const struct kap_handler *h)
+/* Returns whether the handler gets the event if no entry has a say. */
+static bool accepts_event(struct kap_new_event *e, struct kap_handler *h)
 {
-    return kap_due_is_muted(h, e->row.mutes) || !kap_handler_is_in_hours(h, e->row.now_ns);
+    return !kap_due_is_held_back(&e->row, h, e->row.event->level) && kap_topic_matches_event(e->topic, h, e->row.event);
 }
 
 /* Returns whether the handler gets this quiet recovery, because it keeps the state of another topic or of the top
@@ -28,8 +29,7 @@ static bool takes_quiet_recovery(const struct kap_new_event *e, const struct kap
 static bool takes_unrecorded_event(struct kap_new_event *e, struct kap_handler *h)
 {
     const struct kap_event *ev = e->row.event;
-    if ((ev->is_quiet && !takes_quiet_recovery(e, h)) || is_muted_or_off(e, h) ||
-        !kap_topic_matches_event(e->topic, h, ev))
+    if ((ev->is_quiet && !takes_quiet_recovery(e, h)) || !accepts_event(e, h))
         return false;
     if (!kap_handler_is_pinned(h))
         return true;
@@ -66,7 +66,7 @@ static enum kap_request decide_recorded_event(struct kap_new_event *e, struct ka
 {
     struct kap_reconcile *v = &e->row;
     const struct kap_event *ev = v->event;
-    const bool is_pinned = kap_handler_is_pinned(h), is_muted = is_muted_or_off(e, h);
+    const bool is_pinned = kap_handler_is_pinned(h), is_muted = kap_due_is_held_back(v, h, ev->level);
     const bool needs_entry = !(is_pinned && ev->level == KAP_LEVEL_OK) &&
                              !kap_due_can_omit_entry(v->alert, h, ev, is_muted);
     /* An incident follows the level of the row, and the other destinations that of the latest event. */
@@ -117,8 +117,7 @@ enum kap_request kap_due_decide_repetition(struct kap_new_event *e, struct kap_h
     struct kap_nflog_entry *r = v->alert ? kap_due_get_entry(v, &(struct kap_nflog_pass){ 0 }, h, needs_entry) : NULL;
     /* The replicated log leaves out a handler that has the event pending, so that request's result still counts. */
     if (!r || (kap_nflog_is_pending(r) && r->requested_level == v->event->level))
-        return !is_muted_or_off(e, h) && kap_topic_matches_event(e->topic, h, v->event) ? KAP_REQUEST_SEND
-                                                                                        : KAP_REQUEST_NONE;
+        return accepts_event(e, h) ? KAP_REQUEST_SEND : KAP_REQUEST_NONE;
     kap_nflog_make_due_again(r);
     e->pass = (struct kap_nflog_pass){ 0 };
     return misreports_row(e, h) ? KAP_REQUEST_WAIT : decide_recorded_event(e, h);

@@ -104,10 +104,7 @@ bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_le
 {
     if (!h->match)
         return true;
-    const struct kap_event *sent = get_event_to_send(v, h);
-    if (kap_match_excludes_tags(h->match, sent))
-        return false;
-    struct kap_event ev = kap_event_borrow(sent);
+    struct kap_event ev = kap_event_borrow(get_event_to_send(v, h));
     ev.level_before = previous;
     ev.previous = v->event ? ev.previous : previous;
     return kap_topic_matches_event(v->alert->topic, h, &ev);
@@ -127,7 +124,7 @@ static enum kap_level get_previous_level(const struct kap_reconcile *v, const st
 }
 
 /* An open alert also waits while its task is stopped, or its handler is disabled. */
-static bool is_held_back(struct kap_reconcile *v, const struct kap_handler *h, enum kap_level level)
+bool kap_due_is_held_back(struct kap_reconcile *v, const struct kap_handler *h, enum kap_level level)
 {
     return kap_due_is_muted(h, kap_reconcile_get_mutes(v)) || !kap_due_check_hours(v, h) ||
            (level != KAP_LEVEL_OK && !v->event && (h->disabled || kap_rule_is_stopped(v->ts, v->alert->rule)));
@@ -157,7 +154,7 @@ enum kap_request kap_due_derive_request(struct kap_reconcile *v, const struct ka
         const enum kap_request request = kap_due_derive_recovery(v, r, h);
         return request == KAP_REQUEST_SEND && is_excluded(v, r, h, level) ? KAP_REQUEST_SKIP : request;
     }
-    if (is_held_back(v, h, level))
+    if (kap_due_is_held_back(v, h, level))
         return KAP_REQUEST_WAIT;
     if (!kap_due_is_candidate(v->ts, h, get_event_to_send(v, h)))
         return KAP_REQUEST_SKIP;

@@ -40,6 +40,8 @@ bool kap_due_is_candidate(const struct kap_topics *ts, const struct kap_handler 
 /* Returns whether the handler is sent the level of the row. The others are sent the latest event of any source, which
  * is what the topic shows. */
 bool kap_due_follows_row(struct kap_reconcile *v, struct kap_handler *h);
+/* Returns whether a mute or the handler's hours make a notification with this level wait. */
+bool kap_due_is_held_back(struct kap_reconcile *v, const struct kap_handler *h, enum kap_level level);
 /* Returns the next request for a destination that should have `wanted`. It changes no entry. */
 enum kap_request kap_due_derive_request(struct kap_reconcile *v, const struct kap_nflog_entry *r, struct kap_handler *h,
                                         struct kap_wanted wanted);

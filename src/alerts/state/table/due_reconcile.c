@@ -3,7 +3,6 @@
  * table_internal.h describes the exported functions. */
 #include "alerts/state/table/due_notifications.h"
 
-#include "alerts/notify/destination.h"
 #include "alerts/state/conversions/conversions.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/lifecycle/absence.h"
@@ -82,7 +81,7 @@ void kap_due_reconcile(struct kap_reconcile *v)
     /* Pinned destinations get the recovery of an ended row. */
     for (size_t i = o->nflog_count; i-- > 0;) {
         struct kap_nflog_entry *r = &o->nflog[i];
-        const bool pinned = r->destination.options || kap_is_contact(kap_sym_str(r->handler));
+        const bool pinned = r->destination.options || kap_nflog_is_contact(r);
         note_replaced_handler(o, r);
         if (pinned && o->level == KAP_LEVEL_OK && !kap_nflog_has_level(r, KAP_LEVEL_OK) && !kap_nflog_is_grouped(o, r))
             kap_due_reconcile_recovery(v, r);
@@ -95,21 +94,24 @@ void kap_due_reconcile(struct kap_reconcile *v)
         o->state->sent_level = o->state->level;
 }
 
-void kap_due_assume_nflog(struct kap_reconcile *v)
+bool kap_due_assume_nflog(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
 {
-    struct kap_active_alert *o = v->alert;
+    if (!o->is_nflog_assumed)
+        return false;
+    KAP_AUTO(kap_reconcile_done) struct kap_reconcile v = { .ts = ts, .alert = o, .now_ns = wall_ns };
     struct kap_nflog_pass pass = { 0 };
     struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
         if (h->type->escalates || kap_handler_has_groups(h))
             continue;
-        struct kap_nflog_entry *r = kap_due_get_entry(v, &pass, h, true);
-        if (o->assumed_level != o->level || h->rules.end == KAP_END_ALWAYS || kap_due_matches(v, h, KAP_LEVEL_OK))
+        struct kap_nflog_entry *r = kap_due_get_entry(&v, &pass, h, true);
+        if (o->assumed_level != o->level || h->rules.end == KAP_END_ALWAYS || kap_due_matches(&v, h, KAP_LEVEL_OK))
             kap_nflog_note_arrival(r, o->assumed_level);
         else
             kap_nflog_note_skipped(r, o->assumed_level);
-        r->queued_ns = v->now_ns - 1;
+        r->queued_ns = wall_ns - 1;
     }
-    kap_convert_escalations(v);
+    kap_convert_escalations(&v);
     o->is_nflog_assumed = false;
+    return true;
 }

@@ -35,7 +35,6 @@ static void pass_page_on(struct kap_reconcile *v, struct kap_nflog_entry *r, str
     if (!kap_nflog_get_open_levels(theirs))
         kap_nflog_note_possible_levels(theirs, levels);
     kap_nflog_note_skipped(r, KAP_LEVEL_OK);
-    kap_row_note_change(v->ts, part);
     kap_effects_add_change(v->ts, v->effects, part);
     kap_row_set_timer(v->ts, part, 0);
 }
@@ -60,7 +59,7 @@ static bool has_got_recovery(struct kap_active_alert *o, const struct kap_nflog_
     kap_slot_add_row(&slot, o, r);
     for (const struct kap_slot_member *m = slot.v; m < slot.v + slot.n; m++)
         if (m->entry != r && m->entry->result && !kap_nflog_is_open(m->entry) && m->entry->queued_ns >= r->queued_ns)
-            return !kap_is_contact(kap_sym_str(r->handler));
+            return !kap_nflog_is_contact(r);
     return false;
 }
 

@@ -21,8 +21,7 @@ static bool has_plain_key(const struct kap_topics *ts, const struct kap_active_a
     const struct kap_incident_key key = kap_nflog_get_key(r);
     if (!definition || (key.suffix && !key.has_plain_too) || kap_nflog_is_grouped(o, r))
         return false;
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    const struct kap_handler_type *type = kap_topics_find_type(ts, kap_destination_kind(definition, arena));
+    const struct kap_handler_type *type = kap_topics_find_type_of(ts, definition);
     return type && type->has_account_wide_keys;
 }
 
@@ -86,11 +85,9 @@ struct kap_incident_key kap_incident_key_find(struct kap_topics *ts, const struc
     struct kap_incident_key key = { 0 };
     if (!ts || kap_event_is_group(ev))
         return key;
-    const struct kap_notification_result n = { .handler = handler,
-                                               .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth) };
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
-    const struct kap_nflog_entry *r = o ? kap_nflog_find_for_result(o, &n) : NULL;
+    const struct kap_nflog_entry *r = kap_nflog_find_for_event(o, ev, handler);
     if (o && !r) /* A stand-in sends under the name of its entry. */
         r = kap_nflog_find_latest(o, handler);
     if (r)

@@ -3,7 +3,6 @@
  * unclear what a destination has received, the destination is notified once too often rather than not at all. */
 #include "alerts/state/table/active_alert.h"
 
-#include "alerts/notify/destination.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -58,7 +57,7 @@ static void merge_entry(struct kap_nflog_entry *entry, struct side ours, struct 
         kap_nflog_note_possible_levels(entry, kap_nflog_get_pending_levels(other, earlier->previous));
     /* An acknowledgement counts from its request, which the merge may drop, and which one side may have undone. */
     const bool may_be_undone = entry->incident == KAP_INCIDENT_ACKNOWLEDGED && (ours.has_sent || theirs.has_sent) &&
-                               !kap_is_contact(kap_sym_str(entry->handler));
+                               !kap_nflog_is_contact(entry);
     if (entry->destination.options && other->queued_ns && (other->incident != entry->incident || may_be_undone))
         kap_nflog_doubt_acknowledgement(entry);
     unite_keys(entry, &ours.entry, &theirs.entry);
@@ -71,8 +70,8 @@ static struct side make_side(struct kap_merged_side s, const struct kap_nflog_en
 {
     if (own)
         return (struct side){ *own, s.has_sent, s.leads, s.alert->previous };
-    return (struct side){ .has_sent = s.has_sent && (!kap_is_contact(kap_sym_str(other->handler)) ||
-                                                     (s.alert && s.alert->timestamps.began_ns > other->queued_ns)) };
+    const bool has_later_episode = s.alert && s.alert->timestamps.began_ns > other->queued_ns;
+    return (struct side){ .has_sent = s.has_sent && (!kap_nflog_is_contact(other) || has_later_episode) };
 }
 
 /* Returns whether escalation `a` is ahead of `b`: in a later round, at a later step, or begun earlier. */
@@ -120,7 +119,7 @@ static bool align_converted_contact(struct kap_active_alert *alert, const struct
 {
     for (size_t i = 0; i < alert->nflog_count; i++) {
         struct kap_nflog_entry *ours = &alert->nflog[i];
-        if (ours->handler != theirs->handler || !kap_is_contact(kap_sym_str(ours->handler)))
+        if (ours->handler != theirs->handler || !kap_nflog_is_contact(ours))
             continue;
         if (!ours->destination.address)
             ours->destination = theirs->destination;
@@ -159,6 +158,7 @@ static void add_missing_entries(struct kap_active_alert *alert, const struct kap
  * present episode before their turn. They do get its recovery, as the old page may have arrived after all. */
 void kap_active_alert_merge(struct kap_active_alert *alert, bool has_sent, struct kap_merged_side other)
 {
+    const struct kap_merged_side own = { alert, has_sent, !other.leads };
     const size_t nown = alert->nflog_count;
     add_missing_entries(alert, other.alert);
     for (size_t i = 0; i < alert->nflog_count; i++) {
@@ -166,11 +166,8 @@ void kap_active_alert_merge(struct kap_active_alert *alert, bool has_sent, struc
         const struct kap_nflog_entry *theirs = other.alert ? kap_nflog_find(other.alert, entry->handler,
                                                                             entry->destination.address)
                                                            : NULL;
-        merge_entry(
-            entry,
-            make_side((struct kap_merged_side){ alert, has_sent, !other.leads }, i < nown ? entry : NULL, theirs),
-            make_side(other, theirs, entry));
-        if (i >= nown && kap_is_contact(kap_sym_str(entry->handler)) && alert->level != KAP_LEVEL_OK &&
+        merge_entry(entry, make_side(own, i < nown ? entry : NULL, theirs), make_side(other, theirs, entry));
+        if (i >= nown && kap_nflog_is_contact(entry) && alert->level != KAP_LEVEL_OK &&
             !is_same_episode(alert, other.alert))
             kap_nflog_note_lost_request(entry);
     }

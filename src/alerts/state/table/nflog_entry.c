@@ -16,7 +16,7 @@ enum { ALL_LEVELS = 0xf, UNANSWERED_MAX = 7 };
 
 /* --- Reading --- */
 
-static bool is_contact(const struct kap_nflog_entry *entry)
+bool kap_nflog_is_contact(const struct kap_nflog_entry *entry)
 {
     return kap_is_contact(kap_sym_str(entry->handler));
 }
@@ -34,7 +34,7 @@ int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry)
 
 bool kap_nflog_is_of_contact(const struct kap_nflog_entry *entry, uint64_t key)
 {
-    return is_contact(entry) && kap_contact_make_key(kap_sym_str(entry->handler), entry->destination) == key;
+    return kap_nflog_is_contact(entry) && kap_contact_make_key(kap_sym_str(entry->handler), entry->destination) == key;
 }
 
 /* --- Decisions --- */
@@ -243,7 +243,7 @@ void kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notif
         return;
     if (n->result == KAP_RESULT_NONE && n->has_successor) /* An earlier request is still on its way. */
         kap_nflog_note_possible_levels(entry, 1U << n->level);
-    if (is_contact(entry) && n->result != KAP_RESULT_RETRYING)
+    if (kap_nflog_is_contact(entry) && n->result != KAP_RESULT_RETRYING)
         set_result_time(entry, n->wall_ns);
     if (is_success || n->result == KAP_RESULT_RETRYING)
         entry->result = n->result;
@@ -257,7 +257,7 @@ void kap_nflog_note_unanswered(struct kap_nflog_entry *entry, enum kap_miss miss
     set_listed_result(entry, KAP_RESULT_REFUSED, wall_ns);
     entry->is_unanswered = true;
     entry->miss = miss;
-    if (!is_contact(entry))
+    if (!kap_nflog_is_contact(entry))
         return;
     entry->result = KAP_RESULT_REFUSED;
     confirm_level(entry, KAP_LEVEL_OK, true);

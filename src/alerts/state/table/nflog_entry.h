@@ -147,7 +147,8 @@ struct kap_incident_key kap_nflog_get_key(const struct kap_nflog_entry *entry);
 /* Returns when a contact's latest request got its final result. The time is rounded down to a tenth of a second, and is
  * at most 54 minutes after `queued_ns`. */
 int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry);
-/* Returns whether the entry is that of a contact with this key (kap_contact_make_key()). */
+/* These two return whether the entry is that of any contact, and of one with this key (kap_contact_make_key()). */
+bool kap_nflog_is_contact(const struct kap_nflog_entry *entry);
 bool kap_nflog_is_of_contact(const struct kap_nflog_entry *entry, uint64_t key);
 
 /* --- Decisions, which confirm nothing --- */

@@ -26,7 +26,7 @@ bool kap_due_has_destination(struct kap_reconcile *v, const struct kap_handler *
 bool kap_nflog_is_orphan(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
 {
     const struct kap_handler *h = kap_topic_find_handler(o->topic, r->handler);
-    if (kap_is_contact(kap_sym_str(r->handler)) || (h && kap_handler_has_groups(h)))
+    if (kap_nflog_is_contact(r) || (h && kap_handler_has_groups(h)))
         return false;
     return !h ||
            (!(h->has_option_templates && kap_handler_is_pinned(h)) && h->destination.address != r->destination.address);

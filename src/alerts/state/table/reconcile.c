@@ -1,10 +1,12 @@
 /* The leader's main loop of the alert table (table.h). To *reconcile* a row is to compare it with what each destination
- * was sent, and to send the difference. This file decides when that happens, calls the files that make the decisions,
- * and passes the results to the table's driver as *effects*.
+ * was sent, and to send the difference. This file decides when that happens, and due_notifications.h what is sent.
  *
- * Each row has at most one timer, which an event, the result of a delivery, a command or a changed definition sets. A
- * new leader reconciles all rows that are open or have something due. Timers only make notifications prompt: the
- * *sweep* visits all these rows within 30 s, so a timer that nobody has set delays a page, but does not lose it. */
+ * Each row has at most one timer, which an event, a result or a command sets. Each call of kap_topics_run(), at the end
+ * of this file, sets the timers of the rows that changed definitions affect, reconciles the rows whose timers have
+ * fired, and then the groups that are due. Timers only make notifications prompt: the *sweep* visits all rows that may
+ * have work within 30 s, so a timer that nobody has set delays a page, but does not lose it.
+ *
+ * Decisions are made under the lock, where the driver must not be called. So they are collected as *effects*. */
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/state/escalation/announcements.h"
@@ -170,7 +172,8 @@ struct kap_event *kap_reconcile_get_representative(struct kap_reconcile *v)
 unsigned kap_reconcile_get_mutes(struct kap_reconcile *v)
 {
     if (!v->has_cached_mutes)
-        v->mutes = kap_due_get_mutes(v->ts, v->alert, kap_reconcile_get_representative(v), v->now_ns);
+        v->mutes = kap_due_get_mutes(v->ts, v->alert, v->event ? v->event : kap_reconcile_get_representative(v),
+                                     v->now_ns);
     v->has_cached_mutes = true;
     return v->mutes;
 }
@@ -199,11 +202,8 @@ static void log_decisions(struct kap_reconcile *v)
     for (size_t i = 0; i < v->effects->n; i++) {
         struct kap_effect *e = &v->effects->v[i];
         is_logged |= e->kind == KAP_EFFECT_NOTIFY;
-        if (e->kind != KAP_EFFECT_NOTIFY || !d->has_followers || !d->has_followers(d->ctx))
-            continue;
-        kap_buf_reset(&ts->table.after);
-        kap_alert_table_write_note(v->alert, e, &ts->table.after);
-        e->note = kap_arena_str(v->effects->arena, kap_buf_str(&ts->table.after));
+        if (e->kind == KAP_EFFECT_NOTIFY && d->has_followers && d->has_followers(d->ctx))
+            e->note = kap_alert_table_make_note(v->alert, e, v->effects->arena);
     }
     encode_decisions(v->alert, &ts->table.after);
     if (is_logged)
@@ -214,33 +214,47 @@ static void log_decisions(struct kap_reconcile *v)
     v->alert->has_unlogged_change = false;
 }
 
+/* Reports the notifications that only the sweep has found. That is a bug, unless a definition has just changed. */
+static void report_missed_wakeups(struct kap_topics *ts, const struct kap_effects *effects)
+{
+    for (const struct kap_effect *e = effects->v; e && e < effects->v + effects->n; e++) {
+        if (e->kind != KAP_EFFECT_NOTIFY)
+            continue;
+        ts->table.nmissed_wakeups++;
+        kap_log_often(KAP_LOG_WARN, "alert", "a notification was due without a timer, and may be up to 30 s late",
+                      kap_kv_n("topic", e->row.topic), kap_kv_n("id", e->row.id), kap_kv_n("handler", e->handler));
+    }
+}
+
 /* Reconciles one row, and sets its timer for the next time that something may be due. */
 static void reconcile_row(struct kap_reconcile *v)
 {
+    const bool is_swept = v->alert->is_swept;
     kap_row_cancel_timer(v->ts, v->alert);
     encode_decisions(v->alert, &v->ts->table.before);
     kap_due_detect_lost_requests(v);
     kap_clock_steps_limit_row(v->alert, v->now_ns);
-    if (kap_absence_defers_row(v)) {
+    if (kap_absence_defers_row(v)) { /* This member has started alone, so the row may be long out of date. */
         log_decisions(v);
         kap_groups_index_open_incidents(v);
         kap_row_set_timer(v->ts, v->alert, v->now_ns + KAP_S);
         return;
     }
-    if (v->alert->is_nflog_assumed)
-        kap_due_assume_nflog(v);
+    (void)kap_due_assume_nflog(v->ts, v->alert, v->now_ns);
     kap_acknowledgement_prepare(v);
-    kap_due_reconcile(v);
+    kap_due_reconcile(v); /* The topic's handlers, and all recoveries. */
     kap_stand_ins_reconcile(v);
-    kap_escalation_reconcile(v);
+    kap_escalation_reconcile(v); /* The people on call. */
     kap_storm_reconcile(v, v->effects->n > 0);
-    kap_acknowledgement_reconcile(v);
+    kap_acknowledgement_reconcile(v); /* It has to wait for the pages that were just queued. */
     kap_announcements_reconcile(v);
     kap_no_data_reconcile(v);
     log_decisions(v);
-    kap_tasks_reconcile(v);
+    kap_tasks_reconcile(v); /* It raises recoveries, which are logged as events of their own. */
     kap_row_set_timer(v->ts, v->alert, KAP_MAX(v->wake_ns, v->now_ns + 1));
     kap_reconcile_done(v);
+    if (is_swept)
+        report_missed_wakeups(v->ts, v->effects);
 }
 
 static bool is_escalating(const struct kap_active_alert *o)
@@ -251,16 +265,15 @@ static bool is_escalating(const struct kap_active_alert *o)
 /* Gets what only the driver knows about the row: its inline handlers, the earlier alerts of its incident, its
  * storm, and the topics of the task that its problem is about. The lock is released for that, so `v->alert` is looked
  * up again, and is NULL if the row was deleted meanwhile. */
-static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
-                         struct kap_row_name earlier[EARLIER_ALERTS_MAX])
+static void query_driver(struct kap_reconcile *v, struct kap_arena *arena)
 {
     struct kap_topics *ts = v->ts;
     const struct kap_alert_table_driver *d = &ts->opts.driver;
     const bool needs_inlines = d->load_inlines &&
                                kap_topic_lacks_inlines(v->alert->topic, kap_rule_read(v->alert->rule).run);
     const bool needs_incident = d->find_earlier_alerts && kap_escalation_needs_incident(v->alert, v->now_ns);
-    const bool needs_storm = d->find_storm && (is_escalating(v->alert) || v->alert->storm_key);
     const bool holds_page = v->alert->storm_key != 0;
+    const bool needs_storm = d->find_storm && (is_escalating(v->alert) || holds_page);
     const struct kap_str task = kap_row_needs_stand_in(v->alert) ? kap_stand_ins_get_task(ts, v->alert, arena)
                                                                  : KAP_STR("");
     if (!needs_inlines && !needs_incident && !needs_storm && task.n == 0)
@@ -273,9 +286,9 @@ static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
     kap_unlock(&ts->lock);
     if (needs_inlines)
         d->load_inlines(d->ctx, kap_sym_str(topic));
-    v->earlier_alerts = earlier;
-    v->nearlier_alerts = needs_incident ? d->find_earlier_alerts(d->ctx, &alert, arena, earlier, EARLIER_ALERTS_MAX)
-                                        : 0;
+    v->earlier_alerts = KAP_ARENA_ARRAY(arena, struct kap_row_name, EARLIER_ALERTS_MAX);
+    if (needs_incident)
+        v->nearlier_alerts = d->find_earlier_alerts(d->ctx, &alert, arena, v->earlier_alerts, EARLIER_ALERTS_MAX);
     if (needs_storm)
         v->storm = d->find_storm(d->ctx, &alert, holds_page);
     if (task.n)
@@ -284,69 +297,10 @@ static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
     v->alert = kap_row_find(ts, kap_sym_str(topic), alert.id);
 }
 
-/* Reports a notification that only the sweep has found. That is a bug, unless a definition has just changed. */
-static void report_missed_wakeup(struct kap_topics *ts, const struct kap_effects *effects)
-{
-    for (const struct kap_effect *e = effects->v; e && e < effects->v + effects->n; e++) {
-        if (e->kind != KAP_EFFECT_NOTIFY)
-            continue;
-        ts->table.nmissed_wakeups++;
-        kap_log_often(KAP_LOG_WARN, "alert", "a notification was due without a timer, and may be up to 30 s late",
-                      kap_kv_n("topic", e->row.topic), kap_kv_n("id", e->row.id), kap_kv_n("handler", e->handler));
-    }
-}
-
-/* Reconciles the row with the earliest timer, and runs its effects. Returns how many rows of a batch that counts for,
- * or 0 if no timer has fired. */
-static size_t reconcile_next(struct kap_topics *ts, struct kap_arena *arena)
-{
-    struct kap_effects effects = { 0 };
-    struct kap_row_name earlier[EARLIER_ALERTS_MAX];
-    struct kap_reconcile v = {
-        .ts = ts, .effects = &effects, .now_ns = kap_clock_wall(ts->opts.clock), .wake_ns = INT64_MAX
-    };
-    kap_lock(&ts->lock);
-    v.alert = kap_heap_peek(&ts->table.timers);
-    const bool is_due = v.alert && v.alert->wake_ns <= v.now_ns;
-    const bool is_swept = is_due && v.alert->is_swept;
-    const size_t weight = is_due ? 1 + v.alert->topic->ndefined / HANDLERS_PER_ROW : 0;
-    if (is_due)
-        query_driver(&v, arena, earlier);
-    if (is_due && v.alert)
-        reconcile_row(&v);
-    if (is_swept && v.alert)
-        report_missed_wakeup(ts, &effects);
-    kap_unlock(&ts->lock);
-    kap_effects_run(ts, &effects);
-    return weight;
-}
-
-/* Processes the first group of a handler with `group` (groups.c), and returns the number of its rows, or 0 if no group
- * is due. Groups wait while rows have to be reconciled at once, because those rows may join them. */
-static size_t reconcile_next_group(struct kap_topics *ts)
-{
-    struct kap_effects effects = { 0 };
-    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
-    kap_lock(&ts->lock);
-    const struct kap_active_alert *first = kap_heap_peek(&ts->table.timers);
-    const bool is_due = kap_groups_get_deadline(ts) <= now_ns && !(first && first->wake_ns == 0) &&
-                        !ts->table.topics_changed;
-    const size_t n = is_due ? kap_groups_reconcile_first(ts, now_ns, &effects) : 0;
-    kap_unlock(&ts->lock);
-    kap_effects_run(ts, &effects);
-    return n;
-}
-
 /* --- Selecting the rows to reconcile --- */
 
-/* The changes since the last scan of the rows. */
-struct causes {
-    /* `all` requires every row to be reconciled. The others mean that silences, inhibitors or on-call schedules have
-     * changed. */
-    bool all, silences, inhibition, schedules;
-};
-
-/* Returns whether the row is open, has something due, or has ended with a request that may have to be made again. */
+/* Returns whether the sweep visits the row. It is open, has something due, or has ended with a request that may
+ * have to be made again. Unlike kap_row_is_at_rest(), this does not rely on the handlers staying as they are. */
 static bool may_have_work(const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count && o->is_ended; i++)
@@ -368,28 +322,6 @@ bool kap_row_is_at_rest(const struct kap_active_alert *o)
     return !is_escalating(o) && o->state->sent_level == o->state->level;
 }
 
-/* Scans all rows, and sets the timers of those that the causes or a changed topic affect. After a change of the
- * inhibitors the timer is delayed. An inhibited alert often ends with the same data as its inhibitor, but its recovery
- * has a category and so waits on its way. It must arrive first, or the alert would be sent as open. */
-static void schedule_affected_rows(struct kap_topics *ts, struct causes c, int64_t wall_ns)
-{
-    struct kap_alert_table *table = &ts->table;
-    struct kap_active_alert *o;
-    if (!c.all && !c.silences && !c.inhibition && !c.schedules && !table->topics_changed)
-        return;
-    table->scan_count++;
-    for (size_t i = 0; (o = kap_table_next(&table->by_alert, &i));) {
-        const bool is_affected_by_silences = c.silences && !kap_row_is_at_rest(o);
-        const bool has_people = c.schedules && (o->nescalations || o->has_pinned);
-        if (is_affected_by_silences ||
-            (may_have_work(o) && (c.all || has_people || o->topic->reconcile_in_scan == table->scan_count)))
-            kap_row_set_timer(ts, o, 0);
-        else if (c.inhibition && (o->has_category || kap_map_len(table->inhibitions) > 0) && !kap_row_is_at_rest(o))
-            kap_row_set_timer(ts, o, wall_ns + 2 * KAP_INHIBITOR_WAIT_NS);
-    }
-    table->topics_changed = false;
-}
-
 /* Sets the timers of the rows that a changed silence names. A silence of one row may mute all rows of its alert. If the
  * row was moved to another topic, it is found by the task in the name of its former, anonymous topic. */
 static void on_silence_changed(void *ctx, struct kap_str topic, struct kap_str id)
@@ -404,6 +336,33 @@ static void on_silence_changed(void *ctx, struct kap_str topic, struct kap_str i
     const char *task = topic.p + strlen("main:"), *colon = memchr(task, ':', topic.n - strlen("main:"));
     for (size_t at = 0; (other = kap_row_next_of_task(ts, kap_strn(task, (size_t)(colon - task)), id, &at));)
         kap_row_set_timer(ts, other, 0);
+}
+
+/* Sets the timers of the rows that the changes since the leader's last run affect, or of `all` that may have work. */
+static void schedule_affected_rows(struct kap_topics *ts, bool all, int64_t wall_ns)
+{
+    struct kap_alert_table *table = &ts->table;
+    const uint64_t revision = ts->schedules.revision ? ts->schedules.revision(ts->schedules.ctx) + 1 : 0;
+    const bool schedules_changed = revision != table->scanned_revision;
+    const bool silences_changed = ts->opts.silences &&
+                                  kap_silences_take_changes(ts->opts.silences, wall_ns, on_silence_changed, ts);
+    if (!all && !silences_changed && !schedules_changed && !table->inhibition_changed && !table->topics_changed)
+        return;
+    table->scan_count++;
+    struct kap_active_alert *o;
+    for (size_t i = 0; (o = kap_table_next(&table->by_alert, &i));) {
+        const bool is_redefined = o->topic->reconcile_in_scan == table->scan_count ||
+                                  (schedules_changed && (o->nescalations || o->has_pinned));
+        const bool may_be_inhibited = o->has_category || kap_map_len(table->inhibitions) > 0;
+        if (((all || is_redefined) && may_have_work(o)) || (silences_changed && !kap_row_is_at_rest(o)))
+            kap_row_set_timer(ts, o, 0);
+        /* An inhibited alert often ends with the same data as its inhibitor, but its recovery has a category and so
+         * waits on its way. It must arrive first, or the alert would be sent as open. */
+        else if (table->inhibition_changed && may_be_inhibited && !kap_row_is_at_rest(o))
+            kap_row_set_timer(ts, o, wall_ns + 2 * KAP_INHIBITOR_WAIT_NS);
+    }
+    table->scanned_revision = revision;
+    table->inhibition_changed = table->topics_changed = false;
 }
 
 /* Sets the timers of the rows whose turn in the sweep has come, so that a whole pass takes SWEEP_NS. A row whose timer
@@ -426,22 +385,72 @@ static void sweep_rows(struct kap_topics *ts, int64_t wall_ns)
     }
 }
 
+/* --- The main loop --- */
+
 /* Returns whether the leader runs regularly, to look for changed definitions and to sweep. */
 static bool is_polling(const struct kap_topics *ts)
 {
     return ts->table.is_leader && ts->table.by_alert.n > ts->table.nended && (ts->opts.silences || ts->schedules.steps);
 }
 
-/* Finds out what has changed since the leader's last run, and sets the timers of the affected rows. */
-static void check_for_changes(struct kap_topics *ts, int64_t wall_ns)
+/* Returns when the earliest timer of a row fires, or INT64_MAX. */
+static int64_t get_row_deadline(const struct kap_topics *ts)
+{
+    const struct kap_active_alert *first = kap_heap_peek(&ts->table.timers);
+    return first ? first->wake_ns : INT64_MAX;
+}
+
+/* Runs the effects without the lock. They may be events that end brief alerts, whose pages must precede their
+ * recoveries. */
+static void run_effects_unlocked(struct kap_topics *ts, struct kap_effects *effects)
+{
+    kap_unlock(&ts->lock);
+    kap_effects_run(ts, effects);
+    kap_brief_alerts_send_pages(ts);
+    kap_lock(&ts->lock);
+}
+
+/* Reconciles one batch of the rows whose timers have fired. */
+static void reconcile_due_rows(struct kap_topics *ts)
+{
+    for (size_t n = 0; n < BATCH_ROWS;) {
+        const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+        if (get_row_deadline(ts) > now_ns)
+            return;
+        KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+        struct kap_effects effects = { 0 };
+        struct kap_active_alert *o = kap_heap_peek(&ts->table.timers);
+        struct kap_reconcile v = { .ts = ts, .alert = o, .effects = &effects, .now_ns = now_ns, .wake_ns = INT64_MAX };
+        n += 1 + o->topic->ndefined / HANDLERS_PER_ROW;
+        query_driver(&v, arena);
+        if (v.alert)
+            reconcile_row(&v);
+        run_effects_unlocked(ts, &effects);
+    }
+}
+
+/* Processes one batch of the groups that are due (groups.c). They wait while rows have to be reconciled at once,
+ * because those rows may join them. */
+static void reconcile_due_groups(struct kap_topics *ts)
+{
+    for (size_t n = 0; n < BATCH_ROWS && get_row_deadline(ts) != 0 && !ts->table.topics_changed;) {
+        struct kap_effects effects = { 0 };
+        const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+        if (kap_groups_get_deadline(ts) > now_ns)
+            return;
+        const size_t nmembers = kap_groups_reconcile_first(ts, now_ns, &effects);
+        n += KAP_MAX(nmembers, 1);
+        run_effects_unlocked(ts, &effects);
+    }
+}
+
+/* Does the leader's part of a run, and returns the wall-clock time at which it has more to do. A new leader starts over
+ * with all rows, and so does one whose clock was set back. */
+static int64_t run_as_leader(struct kap_topics *ts, int64_t wall_ns)
 {
     struct kap_alert_table *table = &ts->table;
-    const uint64_t revision = ts->schedules.revision ? ts->schedules.revision(ts->schedules.ctx) + 1 : 0;
-    /* This member has just become the leader, or the clock was set back. */
-    struct causes c = { .all = !table->is_leader || wall_ns < table->ran_ns - KAP_S,
-                        .inhibition = table->inhibition_changed,
-                        .schedules = revision != table->scanned_revision };
-    if (c.all) {
+    const bool starts_over = !table->is_leader || wall_ns < table->ran_ns - KAP_S;
+    if (starts_over) {
         table->inherited_until_ns = wall_ns;
         table->sweep = (struct kap_sweep){ .began_ns = wall_ns };
         kap_escalation_forget_steps(ts);
@@ -449,12 +458,13 @@ static void check_for_changes(struct kap_topics *ts, int64_t wall_ns)
     }
     table->is_leader = true;
     table->ran_ns = wall_ns;
-    table->inhibition_changed = false;
-    table->scanned_revision = revision;
-    c.silences = ts->opts.silences && kap_silences_take_changes(ts->opts.silences, wall_ns, on_silence_changed, ts);
-    schedule_affected_rows(ts, c, wall_ns);
+    schedule_affected_rows(ts, starts_over, wall_ns);
     if (is_polling(ts))
         sweep_rows(ts, wall_ns);
+    reconcile_due_rows(ts);
+    reconcile_due_groups(ts);
+    const bool has_changes = table->topics_changed || table->inhibition_changed;
+    return has_changes ? wall_ns : KAP_MIN(get_row_deadline(ts), kap_groups_get_deadline(ts));
 }
 
 void kap_topics_stop_leading(struct kap_topics *ts)
@@ -475,40 +485,20 @@ int64_t kap_topics_run(struct kap_topics *ts, bool decides)
 {
     decides = decides && ts->opts.driver.notify;
     const int64_t wall_ns = kap_clock_steps_follow(ts, decides);
-    int64_t next_ns = kap_tasks_poll(ts, wall_ns);
+    const int64_t tasks_ns = kap_tasks_poll(ts, wall_ns);
     const int64_t heartbeats_ns = decides ? kap_heartbeats_check(ts, wall_ns) : INT64_MAX;
     if (decides)
         kap_brief_alerts_send_pages(ts);
     kap_lock(&ts->lock);
     kap_rows_expire(ts, wall_ns);
     struct kap_listed_alerts *old = kap_listed_alerts_expire(ts, kap_clock_mono(ts->opts.clock));
-    if (decides)
-        check_for_changes(ts, wall_ns);
-    const struct kap_active_alert *first = kap_heap_peek(&ts->table.timers);
-    const bool has_due = decides && ((first && first->wake_ns <= wall_ns) || kap_groups_get_deadline(ts) <= wall_ns);
-    kap_unlock(&ts->lock);
-    kap_listed_alerts_unref(old);
-    KAP_AUTO_ARENA struct kap_arena *arena = has_due ? kap_arena_new_small() : NULL;
-    for (size_t n = 0, rows = has_due; rows && n < BATCH_ROWS; n += rows) {
-        rows = reconcile_next(ts, arena);
-        /* The effects of a row may be events that end further brief alerts, whose pages must precede their recoveries.
-         */
-        kap_brief_alerts_send_pages(ts);
-    }
-    for (size_t n = 0, rows = has_due; rows && n < BATCH_ROWS; n += rows)
-        rows = reconcile_next_group(ts);
-    kap_lock(&ts->lock);
-    const struct kap_alert_table *table = &ts->table;
-    first = decides ? kap_heap_peek(&table->timers) : NULL;
-    next_ns = KAP_MIN(KAP_MIN(next_ns, kap_rows_get_next_expiry(ts)), first ? first->wake_ns : INT64_MAX);
-    if (decides)
-        next_ns = KAP_MIN(KAP_MIN(next_ns, heartbeats_ns), kap_groups_get_deadline(ts));
-    if (table->listed)
+    const int64_t leader_ns = decides ? run_as_leader(ts, wall_ns) : INT64_MAX;
+    int64_t next_ns = KAP_MIN(KAP_MIN(tasks_ns, heartbeats_ns), KAP_MIN(leader_ns, kap_rows_get_next_expiry(ts)));
+    if (ts->table.listed) /* The cached list of alerts has to expire. */
         next_ns = KAP_MIN(next_ns, wall_ns + KAP_S);
     if (is_polling(ts))
         next_ns = KAP_MIN(next_ns, wall_ns + DEFINITION_POLL_NS);
-    if (decides && (table->topics_changed || table->inhibition_changed))
-        next_ns = wall_ns;
     kap_unlock(&ts->lock);
+    kap_listed_alerts_unref(old);
     return next_ns == INT64_MAX ? INT64_MAX : KAP_MAX(next_ns - wall_ns, 0);
 }

@@ -31,8 +31,11 @@ void kap_alert_table_add_former(struct kap_topics *ts, const struct kap_nflog_en
     (void)kap_map_put(ts->table.former_destinations, kap_buf_str(name), f);
 }
 
-struct kap_nflog_entry *kap_nflog_find_for_result(const struct kap_active_alert *o,
-                                                  const struct kap_notification_result *n)
+/* Returns the entry that a result belongs to, or NULL. A handler may have several entries. The one with this pending
+ * notification is preferred, since the entry of a former address may have had the same tag. If a later notification has
+ * replaced it, the newest entry counts. The result of a grouped message applies only to its own group. */
+static struct kap_nflog_entry *find_for_result(const struct kap_active_alert *o,
+                                               const struct kap_notification_result *n)
 {
     struct kap_nflog_entry *found = NULL;
     for (size_t i = 0; i < o->nflog_count; i++) {
@@ -50,6 +53,13 @@ struct kap_nflog_entry *kap_nflog_find_for_result(const struct kap_active_alert 
         found = found && found->queued_ns > r->queued_ns ? found : r;
     }
     return found;
+}
+
+struct kap_nflog_entry *kap_nflog_find_for_event(const struct kap_active_alert *o, const struct kap_event *ev,
+                                                 struct kap_str handler)
+{
+    const uint32_t tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth);
+    return o ? find_for_result(o, &(struct kap_notification_result){ .handler = handler, .tag = tag }) : NULL;
 }
 
 /* Returns whether the row has a pending notification from before the latest change of the leader or merge. The driver
@@ -79,7 +89,7 @@ bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notificati
     struct kap_topic *t = kap_topics_find(ts, n->row.topic);
     const struct kap_state *st = t ? kap_state_find(t, n->row.id) : NULL;
     struct kap_active_alert *o = st ? st->active_alert : NULL;
-    struct kap_nflog_entry *r = o ? kap_nflog_find_for_result(o, n) : NULL;
+    struct kap_nflog_entry *r = o ? find_for_result(o, n) : NULL;
     if (o && !r && n->result == KAP_RESULT_SENT && n->level != KAP_LEVEL_OK && n->tag != KAP_TAG_ACKNOWLEDGEMENT)
         r = add_entry_for_result(o, n);
     const bool is_list_changed = r && kap_nflog_note_listed_result(r, n, o->level);
@@ -121,15 +131,14 @@ bool kap_topics_may_be_open_at_handler(struct kap_topics *ts, struct kap_row_nam
 
 bool kap_topics_is_queued_again(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
 {
-    const struct kap_notification_result n = { .handler = handler,
-                                               .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth) };
+    const uint32_t tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth);
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
-    const struct kap_nflog_entry *own = o ? kap_nflog_find_for_result(o, &n) : NULL;
-    const struct kap_nflog_entry *latest = own && own->tag == n.tag && kap_nflog_is_pending(own)
+    const struct kap_nflog_entry *own = kap_nflog_find_for_event(o, ev, handler);
+    const struct kap_nflog_entry *latest = own && own->tag == tag && kap_nflog_is_pending(own)
                                                ? kap_nflog_find_latest(o, handler)
                                                : NULL;
-    const bool ret = latest && latest->tag != n.tag && latest->requested_level == ev->level &&
+    const bool ret = latest && latest->tag != tag && latest->requested_level == ev->level &&
                      kap_nflog_is_pending(latest) && latest->cause == KAP_CAUSE_RECONCILE;
     kap_unlock(&ts->lock);
     return ret;
@@ -152,14 +161,12 @@ static unsigned find_shared_levels(const struct kap_topics *ts, const struct kap
 unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
 {
     const unsigned others = 0xeU & ~(1U << ev->level);
-    const struct kap_notification_result n = { .handler = handler,
-                                               .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth) };
     unsigned levels = ev->previous == KAP_LEVEL_OK ? 0 : others;
     if (!ts)
         return levels;
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
-    const struct kap_nflog_entry *r = o ? kap_nflog_find_for_result(o, &n) : NULL;
+    const struct kap_nflog_entry *r = kap_nflog_find_for_event(o, ev, handler);
     if (r && (kap_nflog_get_open_levels(r) || ev->level != KAP_LEVEL_OK))
         levels = kap_nflog_get_open_levels(r) & others & ~find_shared_levels(ts, o, r->destination);
     kap_unlock(&ts->lock);

@@ -67,18 +67,21 @@ const struct kap_nflog_entry *kap_slot_find_holder(const struct kap_topics *ts, 
     return NULL;
 }
 
+const struct kap_handler_type *kap_topics_find_type_of(const struct kap_topics *ts, const struct kap_sym *options)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    return kap_topics_find_type(ts, kap_destination_kind(options, arena));
+}
+
 bool kap_nflog_has_incidents(const struct kap_topics *ts, const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
-    KAP_AUTO_ARENA struct kap_arena *arena = h ? NULL : kap_arena_new_small();
     if (!r->destination.options) /* Only a damaged entry lacks the options. */
         return true;
-    const struct kap_handler_type *type = h ? h->type
-                                            : kap_topics_find_type(ts,
-                                                                   kap_destination_kind(r->destination.options, arena));
+    const struct kap_handler_type *type = h ? h->type : kap_topics_find_type_of(ts, r->destination.options);
     /* The recovery of another row would not end this row's alert at such a service. */
     if (type && type->alert_per_level)
         return false;
-    return !kap_is_contact(kap_sym_str(r->handler)) || (type && type->deliver == KAP_DELIVER_INCIDENT);
+    return !kap_nflog_is_contact(r) || (type && type->deliver == KAP_DELIVER_INCIDENT);
 }
 
 void kap_slots_wake_rows(struct kap_topics *ts, const struct kap_active_alert *o)

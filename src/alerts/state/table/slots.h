@@ -33,6 +33,8 @@ bool kap_slot_is_holder(const struct kap_topics *ts, const struct kap_active_ale
 /* Returns the entry of the first such member in the slot of `r`, or NULL. */
 const struct kap_nflog_entry *kap_slot_find_holder(const struct kap_topics *ts, const struct kap_active_alert *o,
                                                    struct kap_str id, const struct kap_nflog_entry *r);
+/* Returns the type of handler that the options of a pinned destination name, or NULL. */
+const struct kap_handler_type *kap_topics_find_type_of(const struct kap_topics *ts, const struct kap_sym *options);
 /* Returns whether the entry's service has one incident for each event ID. `h` may be NULL. */
 bool kap_nflog_has_incidents(const struct kap_topics *ts, const struct kap_nflog_entry *r, const struct kap_handler *h);
 /* Sets the timers of the rows that may share an incident or a page with this changed row, if one of the two has ended.

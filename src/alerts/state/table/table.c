@@ -40,16 +40,6 @@ static void add_internal(struct internals *in, struct kap_handler *h)
     in->v[in->n++] = kap_handler_ref(h);
 }
 
-/* Gives the event to the handlers, and frees the list. */
-static void run_internals(struct kap_topics *ts, const struct internals *in, struct kap_event *ev, int64_t now_ns)
-{
-    for (size_t i = 0; i < in->n; i++) {
-        kap_topics_run_internal(ts, in->v[i], ev, now_ns);
-        kap_handler_unref(in->v[i]);
-    }
-    kap_free(in->v);
-}
-
 /* Adds a handler that gets the event to the decision, or to `in` if it is an internal one. */
 static void add_handler(struct kap_decision *d, struct internals *in, struct kap_handler *h)
 {
@@ -128,7 +118,6 @@ static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, stru
                          .row_before = level };
     if (!old && ev->is_quiet)
         a.sent = ev->previous;
-    t->collected += !ev->is_quiet;
     if (o) {
         kap_table_prefetch(&ts->table.by_alert, o->alert_hash);
         kap_sources_prepare(ts, o, ev);
@@ -197,21 +186,28 @@ bool kap_alert_table_describe_change(struct kap_topics *ts, const struct kap_act
     return true;
 }
 
-/* Updates the indexes after an event, releases the lock, and reports a changed level to the history. */
-static void finish_event(struct kap_topics *ts, const struct applied *a, struct kap_event *ev, bool is_muted,
-                         int64_t wall_ns)
+/* Updates the indexes after an event with these flags (enum note_flag), and releases the lock. Then it reports a
+ * changed level to the history, gives the event to the internal handlers, and frees their list. */
+static void finish_event(struct kap_topics *ts, const struct applied *a, struct kap_event *ev, unsigned flags,
+                         const struct internals *in, int64_t wall_ns, int64_t now_ns)
 {
     struct kap_alert_change change;
     struct kap_active_alert *o = a->state->active_alert;
+    if (flags & IS_ENDED_BY_TABLE)
+        a->state->end_count = (uint16_t)++ts->table.end_count;
     const bool reports = a->has_changed && kap_alert_table_describe_change(ts, o, ev, &change);
     if (o)
         kap_row_note_change(ts, o);
     kap_rows_expire(ts, wall_ns);
     kap_unlock(&ts->lock);
-    if (!reports)
-        return;
-    change.is_muted = is_muted;
-    kap_alert_changes_add(ts->opts.changes, &change);
+    change.is_muted = flags & IS_MUTED;
+    if (reports)
+        kap_alert_changes_add(ts->opts.changes, &change);
+    for (size_t i = 0; i < in->n; i++) {
+        kap_topics_run_internal(ts, in->v[i], ev, now_ns);
+        kap_handler_unref(in->v[i]);
+    }
+    kap_free(in->v);
 }
 
 /* --- Notes for the followers --- */
@@ -234,11 +230,13 @@ static void add_decisions(struct kap_buf *out, const struct internals *in, const
         kap_decisions_encode(st->active_alert, out);
 }
 
-void kap_alert_table_write_note(const struct kap_active_alert *o, const struct kap_effect *e, struct kap_buf *out)
+struct kap_str kap_alert_table_make_note(const struct kap_active_alert *o, struct kap_effect *e,
+                                         struct kap_arena *arena)
 {
-    add_head(out, 0, e->ev, o->state);
-    struct kap_handler *internal = e->internal;
-    add_decisions(out, &(struct internals){ .v = &internal, .n = internal != NULL }, o->state);
+    KAP_AUTO_BUF struct kap_buf note = { 0 };
+    add_head(&note, 0, e->ev, o->state);
+    add_decisions(&note, &(struct internals){ .v = &e->internal, .n = e->internal != NULL }, o->state);
+    return kap_arena_str(arena, kap_buf_str(&note));
 }
 
 /* --- Events on the leader --- */
@@ -247,30 +245,6 @@ void kap_alert_table_write_note(const struct kap_active_alert *o, const struct k
 static void store_past_ack(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
     kap_active_alert_set_past_ack(ctx, s->author, s->comment, s->created_ns);
-}
-
-/* Creates the notification log of a row that was loaded without one, before an event changes the row. */
-static void create_assumed_nflog(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
-{
-    struct kap_reconcile v = { .ts = ts, .alert = o, .now_ns = wall_ns };
-    kap_due_assume_nflog(&v);
-    kap_reconcile_done(&v);
-    kap_row_set_timer(ts, o, 0);
-}
-
-/* Takes the lock, and returns the event's topic. If that lacks the handlers in the task's script, it asks the driver to
- * load them first. */
-static struct kap_topic *lock_topic_for_event(struct kap_topics *ts, const struct kap_event *ev)
-{
-    const struct kap_alert_table_driver *d = &ts->opts.driver;
-    kap_lock(&ts->lock);
-    struct kap_topic *t = kap_topics_get_for_event(ts, ev->topic);
-    if (!d->load_inlines || !kap_topic_lacks_inlines_for(t, ev))
-        return t;
-    kap_unlock(&ts->lock);
-    d->load_inlines(d->ctx, ev->topic);
-    kap_lock(&ts->lock);
-    return kap_topics_get_for_event(ts, ev->topic);
 }
 
 /* Sets the event's previous levels, and the state's `sent_level`. The previous level for handlers is that of the latest
@@ -290,19 +264,22 @@ static bool is_relevant_to(const struct applied *a, const struct kap_event *ev, 
     return !a->is_update || (h->type->passes_states && ev->level != KAP_LEVEL_OK);
 }
 
+/* Takes the lock, and empties the decision. If the event's topic lacks the handlers in the task's script, it asks the
+ * driver to load them first. */
 static struct kap_new_event begin_decision(struct kap_topics *ts, struct kap_event *ev, struct kap_decision *ret)
 {
-    struct kap_topic *t = lock_topic_for_event(ts, ev);
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
+    kap_lock(&ts->lock);
+    struct kap_topic *t = kap_topics_get_for_event(ts, ev->topic);
+    if (d->load_inlines && kap_topic_lacks_inlines_for(t, ev)) {
+        kap_unlock(&ts->lock);
+        d->load_inlines(d->ctx, ev->topic);
+        kap_lock(&ts->lock);
+        t = kap_topics_get_for_event(ts, ev->topic);
+    }
     ret->n = ret->nin_order = 0;
     ret->is_muted = false;
     return (struct kap_new_event){ t, { .ts = ts, .now_ns = kap_clock_wall(ts->opts.clock), .event = ev } };
-}
-
-static void find_mutes(struct kap_new_event *e, struct kap_decision *ret)
-{
-    e->row.mutes = kap_due_get_mutes(e->row.ts, e->row.alert, e->row.event, e->row.now_ns);
-    e->row.has_cached_mutes = true;
-    ret->is_muted = e->row.mutes != 0;
 }
 
 /* Does what remains when an event has ended the row. With noRecoveries(), the next alert counts as a new one for all
@@ -332,16 +309,16 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
     struct kap_new_event e = begin_decision(ts, ev, ret);
     const int64_t wall_ns = e.row.now_ns;
     struct kap_state *old = find_and_prefetch(e.topic, ev->id);
+    e.topic->collected += !ev->is_quiet;
     if (is_outdated(ts, e.topic, old, ev)) {
-        e.topic->collected += !ev->is_quiet;
         if (ret->note)
             add_head(ret->note, IS_OUTDATED, ev, NULL);
         kap_unlock(&ts->lock);
         return;
     }
-    if (old && old->active_alert && old->active_alert->is_nflog_assumed)
-        create_assumed_nflog(ts, old->active_alert, wall_ns);
     if (old && old->active_alert) {
+        if (kap_due_assume_nflog(ts, old->active_alert, wall_ns))
+            kap_row_set_timer(ts, old->active_alert, 0);
         kap_acknowledgement_inherit(ts, old->active_alert, wall_ns);
         kap_brief_alerts_decide_pages(ts, old->active_alert, ev, wall_ns);
     }
@@ -349,7 +326,7 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
     const struct applied a = set_state(ts, e.topic, old, ev, wall_ns, now_ns);
     struct kap_active_alert *o = e.row.alert = a.state->active_alert;
     e.level_before = a.row_before;
-    find_mutes(&e, ret);
+    ret->is_muted = kap_reconcile_get_mutes(&e.row) != 0;
     set_previous(&a, ev, ret->is_muted);
     struct kap_handler *h;
     bool has_waiting_handler = false;
@@ -364,16 +341,14 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
         end_row(ts, o, ev);
     if (o && needs_reconciling(&e, &a, has_waiting_handler))
         kap_row_set_timer(ts, o, 0);
-    if (ev->is_forced)
-        a.state->end_count = (uint16_t)++ts->table.end_count;
+    const unsigned flags = (ret->is_muted ? IS_MUTED : 0) | (ev->is_forced ? IS_ENDED_BY_TABLE : 0);
     if (ret->note) {
-        add_head(ret->note, (ret->is_muted ? IS_MUTED : 0) | (ev->is_forced ? IS_ENDED_BY_TABLE : 0), ev, a.state);
+        add_head(ret->note, flags, ev, a.state);
         add_sym(ret->note, ev->rule);
         add_time(ret->note, wall_ns);
         add_decisions(ret->note, &in, a.state);
     }
-    finish_event(ts, &a, ev, ret->is_muted, wall_ns);
-    run_internals(ts, &in, ev, now_ns);
+    finish_event(ts, &a, ev, flags, &in, wall_ns, now_ns);
 }
 
 void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_decision *ret)
@@ -383,11 +358,11 @@ void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_d
     struct kap_state *st = kap_state_find(e.topic, ev->id);
     struct kap_active_alert *o = e.row.alert = st ? st->active_alert : NULL;
     struct kap_handler *h;
-    if (o && o->is_nflog_assumed)
-        create_assumed_nflog(ts, o, e.row.now_ns);
+    if (o)
+        (void)kap_due_assume_nflog(ts, o, e.row.now_ns);
     ev->level_before = ev->previous;
     ev->is_quiet &= ev->level == KAP_LEVEL_OK && !ev->recoverable;
-    find_mutes(&e, ret);
+    ret->is_muted = kap_reconcile_get_mutes(&e.row) != 0;
     for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
         if (!(ev->from_labels && ev->previous == ev->level) && kap_due_decide_repetition(&e, h) == KAP_REQUEST_SEND)
             add_handler(ret, &in, h);
@@ -414,7 +389,7 @@ void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, s
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_get_for_event(ts, ev->topic);
     struct applied a = { .state = find_and_prefetch(t, ev->id) };
-    t->collected += flags & IS_OUTDATED && !ev->is_quiet;
+    t->collected += is_new && !r.bad && !ev->is_quiet;
     if (r.bad || flags & IS_OUTDATED || (!is_new && !a.state)) {
         kap_unlock(&ts->lock);
         return;
@@ -435,8 +410,5 @@ void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, s
     }
     if (flags & HAS_DECISIONS)
         kap_decisions_decode(kap_row_ensure_active_alert(ts, t, a.state, ev->rule), &r);
-    if (flags & IS_ENDED_BY_TABLE)
-        a.state->end_count = (uint16_t)++ts->table.end_count;
-    finish_event(ts, &a, ev, flags & IS_MUTED, wall_ns);
-    run_internals(ts, &in, ev, now_ns);
+    finish_event(ts, &a, ev, flags, &in, wall_ns, now_ns);
 }

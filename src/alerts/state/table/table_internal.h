@@ -2,15 +2,10 @@
  * active_alert.h has its main data structure. Unless a comment says otherwise, each function is called on the driver's
  * thread or by a query, with the lock of the topics held.
  *
- * Terms:
- * - A *row* is the state of one event ID in one topic. Here it is usually passed as its active alert, named `o`. One
- *   *alert* of an alert node may have rows in several topics: the node's anonymous topic (for the handlers in its
+ * active_alert.h defines the terms. A row is usually passed as its active alert, named `o`, and an entry of its
+ * notification log is named `r`. Two further terms are used here:
+ * - One *alert* of an alert node may have rows in several topics: the node's anonymous topic (for the handlers in its
  *   script), its named topic, and the topics that it is published to.
- * - A *source* is a group of an alert node, or a posted firing, that keeps a row open. Its *rule* identifies the alert
- *   node.
- * - A *notification log entry*, named `r`, records what one handler or contact was last sent for a row.
- * - The leader *reconciles* a row by comparing it with these entries, and sends what is *due*.
- * - A row is *muted* while a silence, an acknowledgement or an inhibition applies to it.
  * - The *representative event* of a row is an event with the row's level. It is the latest event, unless several
  *   sources share the event ID and the latest event came from one with a lower level. */
 #ifndef KAP_ALERTS_STATE_TABLE_INTERNAL_H
@@ -59,7 +54,7 @@ struct kap_reconcile {
     /* Earliest time at which something else may become due. The row's timer is set to it. */
     int64_t wake_ns;
     /* Open alerts that began earlier in the same incident, if the driver was asked for them. */
-    const struct kap_row_name *earlier_alerts;
+    struct kap_row_name *earlier_alerts;
     size_t nearlier_alerts;
     /* The topics of the task that the row's problem is about, if it needs a stand-in (stand_ins.h). */
     struct kap_strings task_topics;
@@ -232,8 +227,9 @@ void kap_due_detect_lost_requests(struct kap_reconcile *v);
 /* Sends what is due to the handlers of the row's topic, and the recoveries that are due to contacts and former
  * destinations. */
 void kap_due_reconcile(struct kap_reconcile *v);
-/* Creates the notification log of a row with `is_nflog_assumed`, as if each handler had been sent `assumed_level`. */
-void kap_due_assume_nflog(struct kap_reconcile *v);
+/* Creates the notification log of a row with `is_nflog_assumed`, as if each handler had been sent `assumed_level`.
+ * Returns false for other rows, which it leaves alone. */
+bool kap_due_assume_nflog(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns);
 /* Returns the entry for the present destination of a handler or contact, even after a rename or a change of address.
  * If there is none, it adds one with `creates`, and otherwise returns NULL. */
 struct kap_nflog_entry *kap_due_get_entry(struct kap_reconcile *v, struct kap_nflog_pass *pass,
@@ -336,7 +332,7 @@ void kap_alert_table_timers_init(struct kap_topics *ts);
 /* These two return the row's latest event and its representative event. Both are valid until kap_reconcile_done(). */
 struct kap_event *kap_reconcile_get_latest(struct kap_reconcile *v);
 struct kap_event *kap_reconcile_get_representative(struct kap_reconcile *v);
-/* Returns the reasons (enum kap_mute_reason) why the row is muted, or 0. */
+/* Returns the reasons (enum kap_mute_reason) why the new event, or else the row, is muted, or 0. */
 unsigned kap_reconcile_get_mutes(struct kap_reconcile *v);
 /* Releases the cached events. */
 void kap_reconcile_done(struct kap_reconcile *v);
@@ -414,18 +410,15 @@ int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns);
  * reports the change, or if the table has no queue for changes. */
 bool kap_alert_table_describe_change(struct kap_topics *ts, const struct kap_active_alert *o, struct kap_event *ev,
                                      struct kap_alert_change *ret);
-/* Appends the note from which followers learn the result of reconciling the row. It is logged with the notification
- * `e`. */
-void kap_alert_table_write_note(const struct kap_active_alert *o, const struct kap_effect *e, struct kap_buf *out);
+/* Returns the note of the notification `e`, from which followers learn the result of reconciling the row. */
+struct kap_str kap_alert_table_make_note(const struct kap_active_alert *o, struct kap_effect *e,
+                                         struct kap_arena *arena);
 /* Registers the entry's destination as one that its handler no longer has, so that a recovery can still be delivered
  * there. Appends the handler ID for this delivery, "HANDLER@ADDRESS", to `name` unless that is NULL. */
 void kap_alert_table_add_former(struct kap_topics *ts, const struct kap_nflog_entry *r, struct kap_buf *name);
-/* Returns the notification log entry that a result belongs to, or NULL. A handler may have several entries. The one
- * with this pending notification is preferred, since the entry of a former address may have had the same tag. If a
- * later notification has replaced it, the newest entry counts. The result of a grouped message applies only to its own
- * group. */
-struct kap_nflog_entry *kap_nflog_find_for_result(const struct kap_active_alert *o,
-                                                  const struct kap_notification_result *n);
+/* Returns the entry that the result of delivering the event would belong to, or NULL. `o` may be NULL. */
+struct kap_nflog_entry *kap_nflog_find_for_event(const struct kap_active_alert *o, const struct kap_event *ev,
+                                                 struct kap_str handler);
 /* Replaces the row of the event's ID in the topic, and returns its state. The table takes ownership of `o`, which may
  * be NULL. `sent` is the level of the latest event that was not muted. */
 struct kap_state *kap_alert_table_put_row(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
