@@ -245,12 +245,19 @@ static void end_acknowledgement(struct kap_reconcile *v, struct kap_nflog_entry 
     kap_reconcile_again(v, v->now_ns);
 }
 
+/* Returns whether the pinned entry's service has incidents, and can be asked to acknowledge them. */
+static bool is_sent_acknowledgements(const struct kap_topics *ts, const struct kap_nflog_entry *r)
+{
+    const struct kap_handler_type *type = kap_topics_find_type_of(ts, r->destination.options);
+    return (!type || type->acknowledges) && kap_nflog_has_incidents(ts, r, NULL);
+}
+
 void kap_acknowledgement_inherit(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
 {
     for (struct kap_nflog_entry *r = o->nflog; o->has_pinned && r && r < o->nflog + o->nflog_count; r++)
         if ((!ts->table.is_leader || r->queued_ns < ts->table.inherited_until_ns) && r->destination.options &&
             r->incident == KAP_INCIDENT_PAGING && kap_nflog_is_open(r) &&
-            kap_nflog_is_acknowledged(ts, o, r, wall_ns) && kap_nflog_has_incidents(ts, r, NULL))
+            kap_nflog_is_acknowledged(ts, o, r, wall_ns) && is_sent_acknowledgements(ts, r))
             kap_nflog_set_incident(r, KAP_INCIDENT_STALE);
 }
 

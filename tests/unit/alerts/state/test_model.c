@@ -554,6 +554,15 @@ TEST(histories_that_lost_a_notification)
     }
 }
 
+/* The recovery of one topic overtakes the acknowledged alert of another, at a pager that takes no acknowledgements. Then the
+ * leader restarts. */
+TEST(a_history_that_paged_needlessly)
+{
+    struct kap_random random;
+    kap_random_seed(&random, 6358);
+    one_history(&random);
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
