@@ -395,6 +395,12 @@ TEST(a_shared_incident_pages_for_its_next_alert)
     play_seed(7000746, (struct site_options){ .receivers = 1 << TEAMS });
 }
 
+/* One side shares the key of another topic's alert, while the other side does not know that alert. */
+TEST(incidents_with_different_suffixes_are_all_closed)
+{
+    play_seed(51001946, (struct site_options){ .receivers = 1 << TEAMS });
+}
+
 /* A member has sent a false alert and was restarted since, or its message still awaits a response at the merge. */
 TEST(what_one_side_has_sent_gets_its_recovery)
 {

@@ -154,6 +154,25 @@ static void add_missing_entries(struct kap_active_alert *alert, const struct kap
     }
 }
 
+/* Each side may have opened a destination's incident under another suffix, and the merged entry has only ours. Theirs
+ * gets an entry under an ID that no handler has, so it is sent its recovery like the incident of a removed handler. */
+static void keep_other_incidents(struct kap_active_alert *alert, const struct kap_active_alert *other)
+{
+    for (size_t i = 0; other && i < other->nflog_count; i++) {
+        const struct kap_nflog_entry *theirs = &other->nflog[i];
+        const struct kap_nflog_entry *merged = kap_nflog_find(alert, theirs->handler, theirs->destination.address);
+        const uint32_t suffix = kap_nflog_get_key(theirs).suffix;
+        if (!suffix || !merged || suffix == kap_nflog_get_key(merged).suffix || !theirs->destination.options ||
+            !(kap_nflog_get_open_levels(theirs) || kap_nflog_is_pending(theirs)))
+            continue;
+        KAP_AUTO_FREE char *id = kap_asprintf("%s~%08x", theirs->handler->s, suffix);
+        struct kap_nflog_entry *kept = kap_nflog_find(alert, kap_sym_c(id), theirs->destination.address);
+        kept = kept ? kept : kap_nflog_add(alert, kap_sym_c(id), theirs->destination);
+        kap_nflog_copy(kept, theirs);
+        kap_nflog_note_lost_request(kept);
+    }
+}
+
 /* A side that was cut off continued to escalate an episode after it had ended. These people must not be paged for the
  * present episode before their turn. They do get its recovery, as the old page may have arrived after all. */
 void kap_active_alert_merge(struct kap_active_alert *alert, bool has_sent, struct kap_merged_side other)
@@ -171,6 +190,7 @@ void kap_active_alert_merge(struct kap_active_alert *alert, bool has_sent, struc
             !is_same_episode(alert, other.alert))
             kap_nflog_note_lost_request(entry);
     }
+    keep_other_incidents(alert, other.alert);
     merge_episode(alert, other.alert);
 }
 
