@@ -401,6 +401,12 @@ TEST(incidents_with_different_suffixes_are_all_closed)
     play_seed(51001946, (struct site_options){ .receivers = 1 << TEAMS });
 }
 
+/* An alert returns while the message with its previous outage is on its way, and the group is then acknowledged. */
+TEST(a_group_pages_again_when_its_acknowledgement_has_ended)
+{
+    play_seed(51003577, (struct site_options){ .receivers = 1 << TEAMS });
+}
+
 /* A member has sent a false alert and was restarted since, or its message still awaits a response at the merge. */
 TEST(what_one_side_has_sent_gets_its_recovery)
 {

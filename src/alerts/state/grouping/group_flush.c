@@ -144,7 +144,9 @@ static void assign_role(struct flush *f, size_t i)
     f->has_news |= role == ACKNOWLEDGED ? m->entry->is_due_again
                                         : (role == FIRING || role == ENDED) && kap_group_member_has_news(m);
     f->may_be_closed |= f->is_pinned && role == ENDED && m->entry->is_due_again;
-    f->is_acknowledged |= m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED;
+    /* The service still has an acknowledgement that has ended here, until a message has replaced the incident. */
+    f->is_acknowledged |= m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED ||
+                          (m->entry->incident == KAP_INCIDENT_STALE && m->entry->is_due_again);
     f->has_withheld_open |= (role == WITHHELD || role == ACKNOWLEDGED) &&
                             (f->is_pinned ? may_be_open_there(m->entry)
                                           : kap_nflog_is_open(m->entry) && !kap_nflog_is_uncertain(m->entry));
