@@ -388,6 +388,10 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
     /* A script that has waited for /ready logs in next, so the setup has to create these users before that. */
     if (kap_configured_users_announce(d->config, d->users))
         d->is_setting_up = true;
+    /* Until a new server has read its files, an alert would reach nobody, and a ping would find no heartbeat. */
+    const struct kap_config_load *load = kap_config_section(d->config, "load");
+    if (load->enabled && !d->has_existed)
+        d->is_setting_up = true;
     kap_alerts_set_link_store(d->alerts, d->users);
     kap_daemon_register_part(d, KAP_PART_ON_CALL);
     return kap_oncall_new(&(struct kap_oncall_options){ .clock = &d->time.clock,

@@ -279,8 +279,8 @@ struct kap_daemon {
     struct kap_trimmer *trimmer;
     /* The setup has completed at least once. */
     _Atomic bool has_set_up;
-    /* At its start the server had to wait for its cluster, or lacked its first admin, and has not completed the setup
-     * yet. */
+    /* At its start the server had to wait for its cluster, or lacked its first admin or the definitions of its files,
+     * and has not completed the setup yet. */
     _Atomic bool is_setting_up;
     /* Number of files in the [load] directory that failed at the latest reading. */
     _Atomic size_t load_errors;

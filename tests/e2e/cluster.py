@@ -11,6 +11,7 @@ import os
 import pathlib
 import pty
 import random
+import re
 import signal
 import socket
 import subprocess
@@ -230,13 +231,15 @@ data_dir = "{self.folder}/data"
         return armed
 
     def start(self, wait=True):
-        command = self.command()
+        command, is_new = self.command(), not self.log.exists()
         require_preloaded_libraries(command)
         stderr = open(self.folder / 'stderr.log', 'ab')
         self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=stderr, stderr=stderr)
         stderr.close()
         if wait:
             wait_for(f'{self.hostname} answers', self.answers)
+        if wait and is_new and re.search(r'\[load\]\s+enabled *= *true', self.config.read_text()):
+            wait_for(f'{self.hostname} has read its files', lambda: 'applies its configuration' not in self.request('GET', '/ready')[1])
         return self
 
     def answers(self):

@@ -218,7 +218,11 @@ enum kap_status kap_api_submit_ping(const struct kap_api *api, struct kap_reques
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     struct kap_heartbeat_status status;
-    if (!kap_topics_get_heartbeat(api->topics, name, &status))
+    const bool may_be_loading = *api->is_setting_up;
+    const bool is_declared = kap_topics_get_heartbeat(api->topics, name, &status);
+    if (!is_declared && may_be_loading)
+        return kap_fail(err, KAP_ESTATE, "this server applies its configuration");
+    if (!is_declared)
         return kap_fail(err, KAP_ENOTFOUND, "there is no heartbeat \"%.*s\": declare it first",
                         KAP_STR_ARG(kap_utf8_cut(name, 200)));
     const struct kap_ping ping = kap_request_read_ping(rq);

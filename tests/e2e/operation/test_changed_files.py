@@ -101,6 +101,18 @@ class LoadDirectory(Scene):
     def wait_for_tasks(self, **expected):
         wait_equal('the tasks', lambda: {t['id']: t['status'] for t in self.server.get('/tasks')['tasks']}, expected, NOTICE_S)
 
+    def test_a_new_server_is_ready_only_with_the_definitions_of_its_files(self):
+        def ping():
+            statuses.add(self.server.request('POST', '/kapacitor/v1/alerts/ping/job')[0])
+            return self.server.request('GET', '/ready')[0] == 200
+        statuses = set()
+        self.write(self.files | {f'tasks/t{i}.tick': make_task(1000) for i in range(50)} | {'heartbeats/job.yaml': '{interval: 1h, topic: t}'})
+        self.server.start(wait=False)
+        wait_for('the server responds', self.server.answers, every=.005)
+        wait_for('the server is ready', ping, 60, every=.005)
+        self.assertEqual(len(self.server.get('/tasks')['tasks']), 52)
+        self.assertLessEqual(statuses, {204, 503})
+
     def test_a_half_copied_directory_deletes_nothing_until_a_reload_is_requested(self):
         self.write(self.files)
         self.server.start()
