@@ -198,7 +198,8 @@ KIND(OUTPUT_WAITS, "OutputWaits", "influxdb", CLUSTER, ERROR, 0, 0, POLLED,
 KIND(MEMORY_LOW, "MemoryLow", "", MEMBER, WARNING, 0, 120, 0,
      "{host} [is/was] low on memory",
      "The server uses 70 % of its [memory](server.md#memory).",
-     "Give the server more memory, or shorten the windows of the largest tasks in `kapacitor task top`.")
+     "Give the server more memory, shorten the windows of the largest tasks in `kapacitor task top`, or end a storm "
+     "of alerts.")
 KIND(GROUPS_REFUSED, "GroupsRefused", "task", CLUSTER, CRITICAL, 0, 0, 150,
      "The task {subject} [refuses/refused] new groups",
      "It has no [memory](server.md#memory) for them, and does not watch them.",

@@ -52,8 +52,7 @@ enum kap_memory_pressure kap_budget_measure_process(struct kap_engine *e)
     if (get_process_pressure(e) == KAP_MEMORY_AMPLE)
         kap_problem_end(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""));
     else
-        kap_problem_raise(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""),
-                          "the server uses %zu of its %zu MiB of memory: `kapacitor task top` lists the tasks",
+        kap_problem_raise(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""), "the server uses %zu of its %zu MiB of memory",
                           e->resident_bytes >> 20, e->limits.process_bytes >> 20);
     return get_process_pressure(e);
 }

@@ -93,7 +93,8 @@ static int64_t run_round(void *ctx)
     if (is_paused && (t->calm_rounds == 0 || t->calm_rounds > ROUNDS_AFTER_BURST || t->allowance_ns <= 0))
         return TRIM_ROUND_NS;
     const int64_t began_ns = read_clock(CLOCK_THREAD_CPUTIME_ID);
-    const bool has_gained_little = trim_memory();
+    /* While memory is short, what is freed next decides whether alerts are accepted again. */
+    const bool has_gained_little = trim_memory() && !kap_problems_has_open(KAP_PROBLEM_MEMORY_LOW);
     const int64_t took_ns = read_clock(CLOCK_THREAD_CPUTIME_ID) - began_ns;
     t->used_ns += took_ns;
     t->allowance_ns -= is_paused ? took_ns : 0;

@@ -2,6 +2,7 @@
 
 The server is the release build, because sanitizers multiply its memory. The kernel ends it at a cap on its processor time or its heap."""
 import itertools
+import json
 import os
 import pathlib
 import re
@@ -127,6 +128,26 @@ class LittleMemory(Site):
         self.start(self.enterContext(Scene(RELEASE, 1)))
         fill(write_names, 'names', step=8192, margin=8192)(self, 2 * self.MEMORY_BYTES >> 10)
         self.check_rule()
+
+
+@soak_only
+class EndedStorm(Site):
+    MEMORY_BYTES = 72 << 20
+
+    def test_the_shortage_of_memory_ends_soon_after_the_alerts(self):
+        def post(alert):
+            self.assertEqual(self.request('POST', '/api/v2/alerts', [alert])[0], 200)
+        self.start(self.enterContext(Scene(RELEASE, 1)))
+        kept, *storm = ({'labels': {'alertname': 'Storm', 'pod': str(number), 'topic': 'storm'} | {f'q{i}': os.urandom(3000).hex() for i in range(10)}}
+                        for number in range(100))
+        for alert in kept, *storm:
+            post(alert)
+        self.assertTrue(self.scene.list_problems('MemoryLow'))
+        for alert in storm:
+            post(alert | {'endsAt': '2020-01-01T00:00:00Z'})
+        wait_for('the shortage ends', lambda: post(kept) or not self.scene.list_problems('MemoryLow'), 120, every=5)
+        listed = json.loads(self.request('GET', '/api/v2/alerts?filter=alertname%3DStorm')[1])
+        self.assertEqual([alert['labels']['pod'] for alert in listed], ['0'])
 
 
 if __name__ == '__main__':

@@ -11,6 +11,7 @@
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/topics/topics_internal.h"
 
+#include "base/daemon/problems.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -18,7 +19,12 @@
 #define BATCH_PAUSE_NS (20 * KAP_MS)
 /* Minimum time between the starts of two rounds. A state that changes more often is not compressed. */
 #define ROUND_NS KAP_S
+/* While memory is short, a large state is kept only for this long after its recovery. Requests that have waited are
+ * still compared with it in that time. */
+#define SHORTAGE_FORGET_NS KAP_MINUTE
 enum {
+    /* A state is large if it takes more than this even when it is compressed. */
+    LARGE_BYTES = 1024,
     /* Maximum number of states that are checked in one batch. */
     BATCH_CHECKS = 2000,
     /* Maximum number of states that are compressed in one batch, which takes less than a millisecond. */
@@ -208,14 +214,23 @@ static struct kap_state *compress_state(struct kap_topics *ts, struct kap_topic 
     return small;
 }
 
-/* Returns whether the state has been OK for longer than `[alert] forget-after`. Each member deletes such states by its
+/* Returns for how long a state is kept after its recovery. Large ones give way to new alerts, which the server would
+ * otherwise keep refusing for a week after a storm. The price is that a member which has missed the recovery may bring
+ * such an alert back. */
+static int64_t get_keeping_time(const struct kap_topics *ts, bool gives_way)
+{
+    return gives_way ? KAP_MIN(ts->opts.forget_after_ns, SHORTAGE_FORGET_NS) : ts->opts.forget_after_ns;
+}
+
+/* Returns whether the state has been OK for longer than it is kept. Each member deletes such states by its
  * own clock, without an entry in the replicated log. That is harmless: the state is OK and no notification is due, so
  * the next event of its ID is sent in the same way with or without it. */
 static bool should_be_forgotten(const struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st)
 {
+    const int64_t kept_ns = get_keeping_time(ts, ts->compaction.is_memory_short && st->id_n + st->n > LARGE_BYTES);
     return ts->opts.forget_after_ns > 0 && st->level == KAP_LEVEL_OK &&
            (!st->active_alert || st->active_alert->is_ended) &&
-           ts->compaction.now_ns / KAP_S - st->updated_s > ts->opts.forget_after_ns / KAP_S &&
+           ts->compaction.now_ns / KAP_S - st->updated_s > kept_ns / KAP_S &&
            !kap_heartbeats_need_row(ts, kap_sym_str(t->name), kap_state_id(st));
 }
 
@@ -272,6 +287,7 @@ void kap_compaction_tick(struct kap_topics *ts, int64_t now_ns, struct kap_forgo
     q->now_ns = now_ns;
     if (now_ns < q->next_ns)
         return;
+    q->is_memory_short = kap_problem_is_open(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""));
     if (!q->topic && !q->state)
         q->round_began_ns = now_ns;
     while (checks_left > 0 && compressions_left > 0) {
@@ -287,6 +303,7 @@ void kap_compaction_tick(struct kap_topics *ts, int64_t now_ns, struct kap_forgo
         q->state = 0;
     }
     q->next_ns = q->rounds || q->topic || q->state ? get_next_batch_time(q)
-                 : ts->opts.forget_after_ns > 0    ? now_ns + KAP_MAX(ts->opts.forget_after_ns / 16, BATCH_PAUSE_NS)
-                                                   : INT64_MAX;
+                 : ts->opts.forget_after_ns > 0
+                     ? now_ns + KAP_MAX(get_keeping_time(ts, q->is_memory_short) / 16, BATCH_PAUSE_NS)
+                     : INT64_MAX;
 }

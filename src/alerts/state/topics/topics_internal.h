@@ -98,6 +98,8 @@ struct kap_compaction {
     size_t topic, state;
     /* Number of rounds that are still to be done. */
     int rounds;
+    /* The server was low on memory at the latest batch. */
+    bool is_memory_short;
     /* Times of the latest tick, of the next batch of work, and of the start of the present round. */
     int64_t now_ns, next_ns, round_began_ns;
 };

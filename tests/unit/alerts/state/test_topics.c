@@ -3,6 +3,7 @@
 #include "sample.h"
 
 #include "alerts/state/topics/topics.h"
+#include "base/daemon/problems.h"
 #include "base/encoding/yaml.h"
 #include "base/numbers/random.h"
 #include "base/time/duration.h"
@@ -798,6 +799,46 @@ TEST(old_ok_states_are_deleted)
     assert_false(kap_topics_has_topic(ts, KAP_STR("t"))); /* The topic goes with its last state. */
     take(ts, 3, KAP_LEVEL_CRITICAL, "a");
     assert_true(kap_topics_get_state(ts, KAP_STR("t"), KAP_STR("pod-3"), &st, NULL));
+    kap_topics_free(ts);
+}
+
+static void take_with_long_id(struct kap_topics *ts, char letter, enum kap_level level)
+{
+    struct kap_decision decision = { 0 };
+    struct kap_event *ev = kap_event_new();
+    char id[2000];
+    memset(id, letter, sizeof id);
+    ev->task = ev->node = ev->run = ev->name = ev->group = ev->category = ev->message = ev->details = KAP_STR("");
+    ev->topic = KAP_STR("t");
+    ev->id = kap_arena_str(ev->arena, kap_strn(id, sizeof id));
+    ev->level = level;
+    kap_topics_apply(ts, ev, 0, &decision);
+    kap_decision_done(&decision);
+    kap_event_unref(ev);
+}
+
+TEST(only_large_ok_states_give_way_while_memory_is_short)
+{
+    int gone = 0;
+    struct kap_topics *ts = kap_topics_new(
+        &(struct kap_topics_options){ .types = types,
+                                      .persist = true,
+                                      .forget_after_ns = KAP_HOUR,
+                                      .store = { .ctx = &gone, .forget_state = forgotten } });
+    take(ts, 1, KAP_LEVEL_OK, "a");
+    take_with_long_id(ts, 'a', KAP_LEVEL_OK);
+    take_with_long_id(ts, 'b', KAP_LEVEL_CRITICAL);
+    int64_t now = 1;
+    while (now < 10 * KAP_MINUTE)
+        now = kap_topics_tick(ts, now);
+    assert_int_equal(gone, 0);
+    kap_problem_raise(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""), "memory is short");
+    while (now < 20 * KAP_MINUTE)
+        now = kap_topics_tick(ts, now);
+    kap_problem_end(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""));
+    assert_int_equal(gone, 1);
+    struct kap_event_state st;
+    assert_true(kap_topics_get_state(ts, KAP_STR("t"), KAP_STR("pod-1"), &st, NULL));
     kap_topics_free(ts);
 }
 
