@@ -82,9 +82,9 @@ KIND(LINES_WITHOUT_TIME, "LinesWithoutTime", "database", CLUSTER, WARNING, 0, NE
 KIND(WRITES_REFUSED, "WritesRefused", "database", CLUSTER, CRITICAL, 0, 60, 30,
      "Writes to the database {subject} [are/were] refused",
      "More points arrive than the tasks can process, so [writers get the status 503](../guides/writers.md), or "
-     "keep waiting and may drop points.",
-     "Find the costly task with `kapacitor task top`, and simplify or disable it, or add processors. If the problem "
-     "names a [limit](../reference/limits.md), correct the writer and restart the server.")
+     "keep waiting and may drop points. Or a writer exceeds a [limit](../reference/limits.md).",
+     "If the problem names a remedy, follow it. Otherwise find the costly task with `kapacitor task top`, and simplify "
+     "or disable it, or add processors.")
 KIND(INPUT_BEHIND, "InputBehind", "input", CLUSTER, CRITICAL, 10, 60, 0,
      "The Kafka input {subject} [is/was] behind",
      "A partition of [Kafka](../guides/inputs.md#kafka) is unreachable or waits for an open transaction, or the "

@@ -75,6 +75,23 @@ class Connections(Site):
         self.expect_page('Backup')
 
 
+class Writes(Site):
+    def test_a_writer_that_keeps_exceeding_the_limit_pages_and_hides_no_dead_host(self):
+        def write_all(hosts):
+            self.server.write('\n'.join(f'm,host={host} v=1' for host in hosts))
+            self.assertEqual(self.server.request('POST', '/write?db=machine', too_large)[0], 413)
+        too_large = 'm,host=large v=1\n' * 1000
+        edit_config(self.server, '[http]\n', '[http]\nmax-write-size = 10000\n')
+        self.start()
+        self.scene.define('dead', '''stream|from().measurement('m').groupBy('host')
+                                     |deadman(0.0, 5s).id('{{ index .Tags "host" }}').stateChangesOnly().topic('alertmanager')''')
+        self.assertEqual(self.server.request('POST', '/write?db=once', too_large)[0], 413)
+        wait_for('the problem pages', lambda: write_all(['lives', 'dies']) or self.scene.list_levels('WritesRefused', {'database': 'machine'}), 60)
+        problem, = self.scene.list_problems('WritesRefused')
+        self.assertRegex(json.dumps(problem), r'127.0.0.1 to database machine are too large.*max-write-size.*the limit is 10000 bytes')
+        wait_equal('the dead host', lambda: write_all(['lives']) or [d.event['id'] for d in self.pages.all()], ['dies'], 30)
+
+
 class Memory(Site):
     def test_alerts_that_are_too_large_are_cut_and_page(self):
         self.start()

@@ -28,6 +28,8 @@ struct guest {
     char *name;
     /* The latest refused request and its response, if the entry is about other refusals than those of credentials. */
     char *refusal;
+    /* The database of that request if it was a write, and else NULL. */
+    char *database;
     bool is_local;
     /* The latest accepted request, and the latest one that has sent data. */
     int64_t accepted_ns, sent_ns;
@@ -60,6 +62,7 @@ static void free_guest(struct guest *guest)
     kap_free(guest->key);
     kap_free(guest->name);
     kap_free(guest->refusal);
+    kap_free(guest->database);
     kap_free(guest);
 }
 
@@ -171,24 +174,21 @@ static bool is_ping(const struct kap_request *rq)
     return rq->route && (strstr(rq->route->pattern, "/ping/") || strstr(rq->route->pattern, "/heartbeats/"));
 }
 
-/* Returns the message of an error response, in the request's arena. The APIs for senders have three formats. */
+/* Returns the message of an error response, in the request's arena. The APIs for senders have three formats of JSON,
+ * and some writes get a line of text. */
 static struct kap_str read_error(const struct kap_request *rq)
 {
     const struct kap_str body = kap_buf_str(&rq->out);
     json_auto_t *json = json_loadb(body.p, body.n, JSON_DECODE_ANY, NULL);
     const json_t *member = json_object_get(json, json_object_get(json, "error") ? "error" : "message");
-    return kap_arena_str(rq->arena, kap_utf8_cut(kap_json_text(member ? member : json), TEXT_BYTES));
+    const struct kap_str text = json ? kap_json_text(member ? member : json) : kap_str_trim(body);
+    return kap_arena_str(rq->arena, kap_utf8_cut(text, TEXT_BYTES));
 }
 
 /* Records a refusal, or forgets the earlier ones after a success. Each program, route and heartbeat has its own entry,
  * so that the successes of a Prometheus do not hide the refusals of a script on its machine. */
-static void record_response(void *guests, const struct kap_request *rq)
+static void record_outcome(struct kap_guests *g, const struct kap_request *rq, struct kap_str database)
 {
-    struct kap_guests *g = guests;
-    if (rq->access != ACCESS_GRANTED && !rq->user.n && !is_from_loopback(rq)) {
-        kap_guests_record_stranger(g, rq);
-        return;
-    }
     char address[INET6_ADDRSTRLEN];
     const struct kap_str token = kap_request_get_login(rq)->token;
     const char *agent = kap_request_header(rq, "User-Agent");
@@ -198,8 +198,9 @@ static void record_response(void *guests, const struct kap_request *rq)
     KAP_AUTO_BUF struct kap_buf request = { 0 };
     kap_buf_addf(&request, "%s ", rq->method);
     kap_percent_encode(&request, kap_utf8_cut(rq->path, TEXT_BYTES), KAP_URL_UNRESERVED "/:", 0);
-    const char *key = kap_arena_printf(rq->arena, "%s %.*s %s", name, TEXT_BYTES, agent ? agent : "",
-                                       rq->route && !is_ping(rq) ? rq->route->pattern : request.p);
+    const char *key = kap_arena_printf(rq->arena, "%s %.*s %s %.*s", name, TEXT_BYTES, agent ? agent : "",
+                                       rq->route && !is_ping(rq) ? rq->route->pattern : request.p,
+                                       KAP_STR_ARG(database));
     char *refusal = rq->status < 400 ? NULL
                     : rq->route      ? kap_asprintf("%s gets %d: %s", request.p, rq->status, read_error(rq).p)
                                      : kap_asprintf("%s gets %d: there is no such route", request.p, rq->status);
@@ -209,11 +210,31 @@ static void record_response(void *guests, const struct kap_request *rq)
         note_refusal(guest, rq->start_wall);
         kap_free(guest->refusal);
         guest->refusal = KAP_STEAL(refusal);
+        if (database.n && !guest->database)
+            guest->database = kap_strndup(database.p, database.n);
     } else {
         free_guest(kap_map_del(g->by_key, kap_str(key)));
     }
     kap_unlock(&g->lock);
     kap_free(refusal);
+}
+
+static void record_response(void *guests, const struct kap_request *rq)
+{
+    if (rq->access != ACCESS_GRANTED && !rq->user.n && !is_from_loopback(rq))
+        kap_guests_record_stranger(guests, rq);
+    else
+        record_outcome(guests, rq, KAP_STR(""));
+}
+
+/* Records a write that is too large. An accepted one does not make up for it, as it has other points. */
+static void record_write_response(void *guests, const struct kap_request *rq)
+{
+    if (rq->status != 413 || rq->access != ACCESS_GRANTED)
+        return;
+    const struct kap_str database = kap_request_find_database(rq);
+    if (database.n && kap_request_may_write(rq, database))
+        record_outcome(guests, rq, kap_utf8_cut(database, TEXT_BYTES));
 }
 
 /* Without a route, the request may have a wrong prefix, or be meant for the first version of Opsgenie's API. A GET is
@@ -224,9 +245,10 @@ void kap_guests_watch_response(struct kap_guests *g, struct kap_request *rq)
                                       : kap_str_has_suffix(rq->path, KAP_STR("/alerts")) ||
                                             kap_str_has_suffix(rq->path, KAP_STR("/alerts/")) ||
                                             kap_str_has_prefix(rq->path, KAP_STR("/v1/json"));
-    if (!is_sending || (strcmp(rq->method, "GET") == 0 && !is_ping(rq)))
-        return;
-    rq->on_response = record_response;
+    if (is_sending && (strcmp(rq->method, "GET") != 0 || is_ping(rq)))
+        rq->on_response = record_response;
+    else if (!is_sending && kap_request_is_sending(rq))
+        rq->on_response = record_write_response;
     rq->response_ctx = g;
 }
 
@@ -237,7 +259,7 @@ void kap_guests_each_refused_sender(struct kap_guests *g, int64_t wall_ns, kap_r
     for (size_t i = 0; kap_map_next(g->by_key, &i, NULL, &p);) {
         const struct guest *guest = p;
         if (guest->refusal && wall_ns <= guest->trying_until_ns)
-            fn(kap_str(guest->name), guest->refusal, guest->refused_ns - guest->first_refused_ns);
+            fn(kap_str(guest->name), guest->database, guest->refusal, guest->refused_ns - guest->first_refused_ns);
     }
     kap_unlock(&g->lock);
 }

@@ -7,7 +7,8 @@
  * - Everybody has the permissions of the user `anonymous`, if the site has one.
  *
  * The server remembers the addresses of guests in memory, so that it can say who still needs a token. The same
- * record has the senders of alerts, guests or not, whose requests are refused for other reasons. Thread-safe. */
+ * record has the senders of alerts and points, guests or not, whose requests are refused for other reasons.
+ * Thread-safe. */
 #ifndef KAP_API_HTTP_GUESTS_H
 #define KAP_API_HTTP_GUESTS_H
 
@@ -30,7 +31,7 @@ struct kap_user kap_guests_get_rights(const struct kap_guests *g, struct kap_req
 void kap_guests_record(struct kap_guests *g, const struct kap_request *rq, bool is_accepted, int64_t wall_ns);
 /* Records that a sender was refused with a token or a password that has never worked. It counts as a stranger. */
 void kap_guests_record_stranger(struct kap_guests *g, const struct kap_request *rq);
-/* If the request posts alerts or pings a heartbeat, arranges that its response is recorded. */
+/* If the request writes points, posts alerts or pings a heartbeat, arranges that its response is recorded. */
 void kap_guests_watch_response(struct kap_guests *g, struct kap_request *rq);
 
 enum kap_guest_kind {
@@ -48,10 +49,13 @@ enum kap_guest_kind {
  * Returns the longest time from a first refusal to the latest one among them. */
 int64_t kap_guests_list(struct kap_guests *g, enum kap_guest_kind kind, int64_t wall_ns, struct kap_buf *out);
 
-/* `sender` is "USER/TOKEN", a user or an address. `refusal` has the latest request and its response. */
-typedef void kap_refused_sender_fn(struct kap_str sender, const char *refusal, int64_t refused_for_ns);
+/* `sender` is "USER/TOKEN", a user or an address. `database` is NULL unless it writes points. `refusal` has the latest
+ * request and its response. */
+typedef void kap_refused_sender_fn(struct kap_str sender, const char *database, const char *refusal,
+                                   int64_t refused_for_ns);
 /* Calls `fn`, with the lock held, for each sender of alerts or pings that keeps being refused for another reason than
- * its credentials. A sender that uses several routes or programs may be named several times. */
+ * its credentials, and for each writer whose writes keep being too large. A sender that uses several routes or programs
+ * may be named several times. */
 void kap_guests_each_refused_sender(struct kap_guests *g, int64_t wall_ns, kap_refused_sender_fn *fn);
 
 #endif

@@ -1,4 +1,4 @@
-/* Raises the problems about callers without credentials, and about refused senders of alerts
+/* Raises the problems about callers without credentials, and about refused senders of alerts and points
  * (api/http/authentication/guests.h). */
 #include "api/v1/health/problem_checks.h"
 
@@ -25,9 +25,25 @@ static void check_anonymous(const struct kap_api *api, int64_t now_ns)
                       permissions.p, callers.n ? callers.p : "none");
 }
 
-static void report_refused_sender(struct kap_str sender, const char *refusal, int64_t refused_for_ns)
+/* Unlike an overload, this suspends no deadman. It lasts until somebody corrects the writer, and the real outages of
+ * all other hosts in the database would stay hidden for that long. */
+static void report_refused_writer(struct kap_str writer, const char *database, const char *refusal)
 {
-    if (refused_for_ns >= ALERT_AFTER_REFUSALS_NS)
+    kap_problem_raise(KAP_PROBLEM_WRITES_REFUSED, kap_str(database),
+                      "the writes of %.*s to database %s are too large, so no task sees its hosts: make it send "
+                      "smaller batches, or raise [http] max-write-size (%s)",
+                      KAP_STR_ARG(writer), database, refusal);
+    kap_problem_limit_delay(KAP_PROBLEM_WRITES_REFUSED, kap_str(database), 0);
+}
+
+static void report_refused_sender(struct kap_str sender, const char *database, const char *refusal,
+                                  int64_t refused_for_ns)
+{
+    if (refused_for_ns < ALERT_AFTER_REFUSALS_NS)
+        return;
+    if (database)
+        report_refused_writer(sender, database, refusal);
+    else
         kap_problem_raise(KAP_PROBLEM_ALERTS_REFUSED, sender, "the requests of the sender %.*s keep being refused: %s",
                           KAP_STR_ARG(sender), refusal);
 }
