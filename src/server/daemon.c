@@ -501,6 +501,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .disk = d->disk,
         .data_dir = d->data_dir,
         .input_log = d->input_log,
+        .definitions = d->definitions,
         .is_setting_up = &d->is_setting_up,
         .certificates = &d->certificates,
         .cluster = d->cluster,

@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct kap_opsgenie_alert request;
     struct kap_error err;
     if (kap_opsgenie_parse_body(kap_strn((const char *)data, size), &body, &err) != KAP_OK ||
-        kap_opsgenie_read_alert(body, arena, &request, &err) != KAP_OK)
+        kap_opsgenie_read_alert(body, NULL, arena, &request, &err) != KAP_OK)
         return 0;
     request.alert.topic = KAP_STR("t");
     struct kap_event *ev = kap_open_ended_event_new(&request.alert), *back;

@@ -219,7 +219,7 @@ static enum kap_status create_alert(struct call *call)
     struct kap_opsgenie_alert request;
     KAP_TRY(kap_opsgenie_parse_body(kap_request_body(call->rq), &body, &call->err));
     KAP_TRY(kap_api_check_senders_ready(call->api, &call->err));
-    KAP_TRY(kap_opsgenie_read_alert(body, kap_request_arena(call->rq), &request, &call->err));
+    KAP_TRY(kap_opsgenie_read_alert(body, call->api->definitions, kap_request_arena(call->rq), &request, &call->err));
     const enum kap_status status = submit_alert(call, &request);
     json_decref(request.alert.labels);
     return status;

@@ -3,6 +3,7 @@
 
 #include "alerts/state/events/identity.h"
 #include "alerts/state/events/labels.h"
+#include "api/v1/used_labels.h"
 #include "base/encoding/json_member.h"
 #include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
@@ -82,15 +83,23 @@ static struct kap_str join_tags(const json_t *tags, struct kap_arena *arena)
     return copy_text(kap_buf_str(&text), VALUE_BYTES, arena);
 }
 
+/* Returns whether a detail or tag becomes a label after `nkept` others. Beyond the limit, as many again are kept if
+ * they may decide who is paged. */
+static bool is_kept(struct kap_str name, size_t nkept, size_t limit, struct kap_used_labels *used)
+{
+    return nkept < limit || (nkept < 2 * limit && kap_used_labels_have(used, name));
+}
+
 /* Returns a new object with the labels: the request's details, and its entity, source, priority and tags. */
-static json_t *read_labels(const json_t *body, struct kap_arena *arena)
+static json_t *read_labels(const json_t *body, struct kap_used_labels *used, struct kap_arena *arena)
 {
     static const char *const members[] = { "entity", "source", "priority" };
     json_t *labels = json_object(), *details = json_object_get(body, "details");
-    for (void *it = json_object_iter(details); it && json_object_size(labels) < DETAILS_MAX;
-         it = json_object_iter_next(details, it))
-        set_label(labels, copy_text(kap_str(json_object_iter_key(it)), NAME_BYTES, arena).p,
-                  read_scalar(json_object_iter_value(it), VALUE_BYTES, arena));
+    for (void *it = json_object_iter(details); it; it = json_object_iter_next(details, it)) {
+        const struct kap_str name = copy_text(kap_str(json_object_iter_key(it)), NAME_BYTES, arena);
+        if (is_kept(name, json_object_size(labels), DETAILS_MAX, used))
+            set_label(labels, name.p, read_scalar(json_object_iter_value(it), VALUE_BYTES, arena));
+    }
     for (size_t i = 0; i < KAP_COUNT(members); i++)
         set_label(labels, members[i], read_scalar(json_object_get(body, members[i]), VALUE_BYTES, arena));
     set_label(labels, "tags", join_tags(json_object_get(body, "tags"), arena));
@@ -99,15 +108,19 @@ static json_t *read_labels(const json_t *body, struct kap_arena *arena)
 
 /* Adds a label for each tag of the form "key:value", in which Grafana and Zabbix send theirs. A tag replaces no label,
  * and so not `alertname` and `severity`, which the server adds otherwise. Routes and inhibitions rely on those. */
-static void add_tags_as_labels(const json_t *tags, json_t *labels, struct kap_arena *arena)
+static void add_tags_as_labels(const json_t *tags, json_t *labels, struct kap_used_labels *used,
+                               struct kap_arena *arena)
 {
-    for (size_t i = 0; i < json_array_size(tags) && i < TAGS_MAX; i++) {
+    for (size_t i = 0, nkept = 0; i < json_array_size(tags); i++) {
         const struct kap_str tag = kap_json_text(json_array_get(tags, i));
         const char *colon = tag.n ? memchr(tag.p, ':', tag.n) : NULL;
         if (!colon)
             continue;
         const size_t at = (size_t)(colon - tag.p);
         const struct kap_str name = copy_text(kap_strn(tag.p, at), NAME_BYTES, arena);
+        if (!is_kept(name, nkept, TAGS_MAX, used))
+            continue;
+        nkept++;
         if (kap_id_valid(name) && !json_object_get(labels, name.p) && !kap_str_is(name, "alertname") &&
             !kap_str_is(name, "severity"))
             set_label(labels, name.p, copy_text(kap_strn(colon + 1, tag.n - at - 1), VALUE_BYTES, arena));
@@ -143,14 +156,15 @@ static void add_responders(const json_t *list, struct kap_arena *arena, struct k
     }
 }
 
-enum kap_status kap_opsgenie_read_alert(const json_t *body, struct kap_arena *arena, struct kap_opsgenie_alert *ret,
-                                        struct kap_error *err)
+enum kap_status kap_opsgenie_read_alert(const json_t *body, struct kap_definitions *definitions,
+                                        struct kap_arena *arena, struct kap_opsgenie_alert *ret, struct kap_error *err)
 {
     const struct kap_str message = kap_opsgenie_read_text(body, "message", arena);
     if (message.n == 0)
         return kap_fail(err, KAP_EINVAL, "the body must be a JSON object with a \"message\"");
     const json_t *alias = json_object_get(body, "alias");
-    json_t *labels = read_labels(body, arena);
+    struct kap_used_labels used = { definitions };
+    json_t *labels = read_labels(body, &used, arena);
     const struct kap_str name = copy_text(kap_json_get_str(labels, "alertname"), NAME_BYTES, arena);
     *ret = (struct kap_opsgenie_alert){
         .alert = { .origin = KAP_ORIGIN_OPSGENIE,
@@ -162,7 +176,8 @@ enum kap_status kap_opsgenie_read_alert(const json_t *body, struct kap_arena *ar
                    .description = kap_opsgenie_read_text(body, "description", arena),
                    .labels = labels },
     };
-    add_tags_as_labels(json_object_get(body, "tags"), labels, arena); /* This follows the choice of the level. */
+    add_tags_as_labels(json_object_get(body, "tags"), labels, &used, arena); /* This follows the choice of the level. */
+    kap_used_labels_done(&used);
     add_responders(json_object_get(body, "responders"), arena, ret);
     add_responders(json_object_get(body, "teams"), arena, ret);
     return KAP_OK;

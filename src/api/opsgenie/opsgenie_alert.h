@@ -6,6 +6,8 @@
 
 #include "alerts/state/events/posted_event.h"
 
+struct kap_definitions;
+
 enum { KAP_OPSGENIE_RESPONDERS_MAX = 50 };
 
 struct kap_opsgenie_alert {
@@ -23,9 +25,10 @@ struct kap_opsgenie_alert {
  * result. Returns KAP_EINVAL if it is not JSON. */
 enum kap_status kap_opsgenie_parse_body(struct kap_str body, json_t **ret, struct kap_error *err);
 /* Reads a request's body. Returns KAP_EINVAL if it is not an object with a message. The texts of the result are in the
- * arena, and on success the caller owns `ret->alert.labels`. */
-enum kap_status kap_opsgenie_read_alert(const json_t *body, struct kap_arena *arena, struct kap_opsgenie_alert *ret,
-                                        struct kap_error *err);
+ * arena, and on success the caller owns `ret->alert.labels`. `definitions`, which may be NULL, decide which of too many
+ * labels are kept. */
+enum kap_status kap_opsgenie_read_alert(const json_t *body, struct kap_definitions *definitions,
+                                        struct kap_arena *arena, struct kap_opsgenie_alert *ret, struct kap_error *err);
 /* Returns the member "message", "description" or "note" of a request, cut to its limit, or an empty string if it is
  * missing. The result is in the arena. */
 struct kap_str kap_opsgenie_read_text(const json_t *body, const char *member, struct kap_arena *arena);

@@ -22,6 +22,7 @@ struct kap_topics;          /* alerts/state/topics/topics.h */
 struct kap_changes;         /* api/console/changes.h */
 struct kap_incidents;       /* alerts/incidents/incidents.h */
 struct kap_config;          /* config/config.h */
+struct kap_definitions;     /* config/definitions/definitions.h */
 struct kap_overrides;       /* config/definitions/overrides.h */
 struct kap_handler_type;    /* lang/pipeline/handler.h */
 struct kap_influxdb;        /* net/influxdb/influxdb.h */
@@ -44,6 +45,7 @@ struct kap_api {
     /* The alert table: topics, the states of their alerts, and their running handlers. */
     struct kap_topics *topics;
     /* The stored definitions of topic handlers. */
+    struct kap_definitions *definitions;
     struct kap_topic_handlers *handlers;
     struct kap_stored_silences *silences;
     struct kap_stored_inhibitions *inhibitions;

@@ -19,6 +19,7 @@ sources += files(
     'tasks.c',
     'topics.c',
     'validation.c',
+    'used_labels.c',
     'write.c',
     'accounts/access.c',
     'accounts/broken_tokens.c',

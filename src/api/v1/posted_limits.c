@@ -22,18 +22,8 @@ enum { MAX_URL_BYTES = 256 << 10 };
 
 struct pair {
     struct kap_str name, value;
-    bool is_essential;
+    bool is_used;
 };
-
-/* Returns whether a label or annotation of this name decides who is paged, or is the text of the page. */
-static bool is_essential(struct kap_str name)
-{
-    static const char *const names[] = { "alertname", "severity", "topic", "team", "summary", "description" };
-    for (size_t i = 0; i < KAP_COUNT(names); i++)
-        if (kap_str_is(name, names[i]))
-            return true;
-    return false;
-}
 
 static int compare_sizes(const void *a, const void *b)
 {
@@ -45,7 +35,7 @@ static int compare_sizes(const void *a, const void *b)
 static int compare_importance(const void *a, const void *b)
 {
     const struct pair *x = a, *y = b;
-    return x->is_essential != y->is_essential ? y->is_essential - x->is_essential : compare_sizes(a, b);
+    return x->is_used != y->is_used ? y->is_used - x->is_used : compare_sizes(a, b);
 }
 
 static bool fits_limits(json_t *pairs, const struct pair_limits *limits)
@@ -70,15 +60,15 @@ static json_t *cut_text(struct kap_str text, size_t bytes)
     return kap_json_tree_str(kap_buf_str(&cut));
 }
 
-/* Returns a new object with the most important pairs. The short ones stay whole, and the long ones share the bytes that
- * are left. The result does not depend on the order of the pairs. */
-static json_t *cut_pairs(json_t *pairs, const struct pair_limits *limits)
+/* Returns a new object with the used pairs and the shortest others. The short ones stay whole, and the long ones share
+ * the bytes that are left. The result does not depend on the order of the pairs. */
+static json_t *cut_pairs(json_t *pairs, const struct pair_limits *limits, struct kap_used_labels *used)
 {
     KAP_AUTO_FREE struct pair *v = KAP_ARRAY(struct pair, json_object_size(pairs) + 1);
     size_t n = 0, left_bytes = limits->bytes;
     for (void *it = json_object_iter(pairs); it; it = json_object_iter_next(pairs, it)) {
         const struct kap_str name = kap_str(json_object_iter_key(it));
-        v[n++] = (struct pair){ name, kap_json_text(json_object_iter_value(it)), is_essential(name) };
+        v[n++] = (struct pair){ name, kap_json_text(json_object_iter_value(it)), kap_used_labels_have(used, name) };
     }
     qsort(v, n, sizeof *v, compare_importance);
     n = KAP_MIN(n, limits->count);
@@ -104,19 +94,19 @@ static uint64_t hash_labels(json_t *labels)
     return hash;
 }
 
-bool kap_posted_alert_cut(json_t *alert, bool is_memory_short)
+bool kap_posted_alert_cut(json_t *alert, bool is_memory_short, struct kap_used_labels *used)
 {
     json_t *labels = json_object_get(alert, "labels"), *annotations = json_object_get(alert, "annotations");
     const struct pair_limits *limits = is_memory_short ? &short_annotation_limits : &annotation_limits;
     const bool cuts_labels = !fits_limits(labels, &label_limits), cuts_annotations = !fits_limits(annotations, limits);
     const bool drops_url = kap_json_get_str(alert, "generatorURL").n > KAP_MIN(limits->bytes, (size_t)MAX_URL_BYTES);
     if (cuts_labels) {
-        json_t *kept = cut_pairs(labels, &label_limits);
+        json_t *kept = cut_pairs(labels, &label_limits, used);
         json_object_set_new(kept, HASH_LABEL, json_sprintf("%016" PRIx64, hash_labels(labels)));
         json_object_set_new(alert, "labels", kept);
     }
     if (cuts_annotations)
-        json_object_set_new(alert, "annotations", cut_pairs(annotations, limits));
+        json_object_set_new(alert, "annotations", cut_pairs(annotations, limits, used));
     if (drops_url) /* A part of a URL is of no use. */
         json_object_del(alert, "generatorURL");
     return cuts_labels || cuts_annotations || drops_url;

@@ -3,6 +3,8 @@
 #ifndef KAP_API_V1_POSTED_LIMITS_H
 #define KAP_API_V1_POSTED_LIMITS_H
 
+#include "api/v1/used_labels.h"
+
 #include <jansson.h>
 #include <stdbool.h>
 
@@ -11,6 +13,6 @@ enum { KAP_SHORT_TEXT_BYTES = 1000 };
 
 /* Cuts the labels, annotations and generatorURL of an alert in Alertmanager's JSON to their limits. Its labels must be
  * strings. Returns whether something was lost. */
-bool kap_posted_alert_cut(json_t *alert, bool is_memory_short);
+bool kap_posted_alert_cut(json_t *alert, bool is_memory_short, struct kap_used_labels *used);
 
 #endif

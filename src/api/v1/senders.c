@@ -191,9 +191,10 @@ void kap_api_submit_annotation(const struct kap_api *api, struct kap_request *rq
 
 /* --- The limits of posted alerts --- */
 
-void kap_api_cut_posted(struct kap_request *rq, json_t *alert, enum kap_memory_pressure pressure)
+void kap_api_cut_posted(struct kap_request *rq, json_t *alert, enum kap_memory_pressure pressure,
+                        struct kap_used_labels *used)
 {
-    if (!kap_posted_alert_cut(alert, pressure != KAP_MEMORY_AMPLE))
+    if (!kap_posted_alert_cut(alert, pressure != KAP_MEMORY_AMPLE, used))
         return;
     const struct kap_str sender = name_sender(rq, json_object_get(alert, "labels"));
     kap_problem_raise(

@@ -10,6 +10,7 @@
 #include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/topics/recipients.h"
 #include "api/v1/api.h"
+#include "api/v1/used_labels.h"
 #include "stream/engine/budget.h"
 
 /* Returns KAP_ESTATE while this member accepts no alerts. The request should then be repeated later or at another
@@ -45,7 +46,8 @@ enum kap_status kap_api_submit_open_ended(const struct kap_api *api, struct kap_
 void kap_api_submit_annotation(const struct kap_api *api, struct kap_request *rq, struct kap_annotation annotation);
 /* Cuts an alert in Alertmanager's JSON to the limits of api/v1/posted_limits.h, and raises a problem if something is
  * lost. */
-void kap_api_cut_posted(struct kap_request *rq, json_t *alert, enum kap_memory_pressure pressure);
+void kap_api_cut_posted(struct kap_request *rq, json_t *alert, enum kap_memory_pressure pressure,
+                        struct kap_used_labels *used);
 /* Returns KAP_ELIMIT, and raises a problem, if memory is exhausted and the event of a posted alert would open a further
  * alert in a topic that has many. */
 enum kap_status kap_api_admit_posted(const struct kap_api *api, struct kap_request *rq, const struct kap_event *ev,

@@ -109,6 +109,21 @@ class Memory(Site):
         self.post(*({'labels': dict(reversed(alert['labels'].items())), 'endsAt': '2020-01-01T00:00:00Z'} for alert in alerts))
         wait_equal('the same labels end them', self.list_alerts, [])
 
+    def test_the_labels_that_route_an_alert_survive_the_cut(self):
+        self.start()
+        payments = self.scene.open_sink()
+        self.server.post('/alerts/topics/shop/handlers', {'id': 'pay', 'kind': 'post', 'match': 'service=payments', 'options': {'url': payments.url}})
+        many = {f'a{i}': 'x' for i in range(1100)}
+        alert = {'labels': many | {'alertname': 'Posted', 'topic': 'shop', 'service': 'payments'}}
+        self.assertEqual(self.post(alert)[0], 200)
+        for alias, members in {'details': {'details': many | {'service': 'payments'}},
+                               'tags': {'tags': [f'{name}:x' for name in many] + ['service:payments']}}.items():
+            body = {'message': alias, 'alias': alias, 'responders': [{'name': 'shop'}]} | members
+            self.assertEqual(self.server.request('POST', '/v2/alerts', body)[0], 202)
+        wait_equal('the pages', lambda: sorted(d.event['id'][:12] for d in payments.all()), ['Posted{a0="x', 'opsgenie:det', 'opsgenie:tag'])
+        self.post(alert | {'endsAt': '2020-01-01T00:00:00Z'})
+        wait_equal('the same labels end it', lambda: [d.event['level'] for d in payments.all()], ['CRITICAL'] * 3 + ['OK'])
+
     def test_a_storm_loses_its_texts_and_then_its_alerts_but_others_can_still_page(self):
         def make_alert(number, **members):
             return {'labels': {'alertname': 'Storm', 'pod': f'{number:0300}'}, 'annotations': {'description': 'x' * 5000}, **members}

@@ -36,6 +36,7 @@ struct admission {
     /* NULL for the server's own alerts, which are never cut or refused. */
     struct kap_request *rq;
     enum kap_memory_pressure pressure;
+    struct kap_used_labels used_labels;
     /* The number of alerts that were refused for lack of memory. */
     size_t nrefused;
     /* The request has waited at this member, and a user has ended one of its alerts meanwhile. */
@@ -131,8 +132,8 @@ static void assign_topic(const struct kap_api *api, struct kap_event *ev, json_t
 
 /* Validates the JSON of one alert, and fills in `ret` and its event. An alert whose end has passed gets the level
  * OK. */
-static enum kap_status read_alert(const struct kap_api *api, const struct admission *limits, json_t *alert,
-                                  int64_t now_ns, struct posted *ret, struct kap_error *err)
+static enum kap_status read_alert(const struct kap_api *api, struct admission *limits, json_t *alert, int64_t now_ns,
+                                  struct posted *ret, struct kap_error *err)
 {
     json_t *labels = json_object_get(alert, "labels"), *v;
     struct kap_event *ev = ret->event;
@@ -154,7 +155,7 @@ static enum kap_status read_alert(const struct kap_api *api, const struct admiss
     const struct kap_config_alert *settings = kap_config_section(api->config, "alert");
     KAP_TRY(read_times(alert, now_ns, settings->resolve_timeout_ns, ret, err));
     if (limits->rq)
-        kap_api_cut_posted(limits->rq, alert, limits->pressure);
+        kap_api_cut_posted(limits->rq, alert, limits->pressure, &limits->used_labels);
     labels = json_object_get(alert, "labels");
     const struct kap_str alertname = kap_json_get_str(labels, "alertname");
     ev->task = ev->name = kap_arena_str(ev->arena, alertname);
@@ -294,6 +295,7 @@ static void submit_alerts(const struct kap_api *api, struct admission *limits, j
     struct kap_error err;
     bool has_leader = true;
     limits->has_waited = delay_ns > 0;
+    limits->used_labels.definitions = api->definitions;
     for (size_t i = 0; i < json_array_size(alerts); i++) {
         if (limits->rq && i % ALERTS_PER_MEASUREMENT == 0) {
             /* Alerts take their memory only when the leader has applied them. */
@@ -307,6 +309,7 @@ static void submit_alerts(const struct kap_api *api, struct admission *limits, j
         if (status != KAP_OK && (nrefused == 0 || nrefused == limits->nrefused))
             kap_buf_addf(errors, "%s%s", errors->n ? "; " : "", err.msg);
     }
+    kap_used_labels_done(&limits->used_labels);
 }
 
 void kap_api_post_alerts(const struct kap_api *api, json_t *alerts)

@@ -11,7 +11,7 @@ static enum kap_level read_level(const char *members)
     json_auto_t *body = json_loads(kap_arena_printf(arena, "{\"message\": \"m\", %s}", members), 0, NULL);
     struct kap_opsgenie_alert request;
     struct kap_error err;
-    OK(kap_opsgenie_read_alert(body, arena, &request, &err), &err);
+    OK(kap_opsgenie_read_alert(body, NULL, arena, &request, &err), &err);
     json_decref(request.alert.labels);
     return request.alert.level;
 }
@@ -36,7 +36,7 @@ TEST(a_tag_adds_a_label_but_replaces_none_and_lowers_no_level)
                                   "alertname:Disk", "Level:INFO", "night", "empty:", "see also:x");
     struct kap_opsgenie_alert request;
     struct kap_error err;
-    OK(kap_opsgenie_read_alert(body, arena, &request, &err), &err);
+    OK(kap_opsgenie_read_alert(body, NULL, arena, &request, &err), &err);
     json_auto_t *labels = request.alert.labels;
     assert_int_equal(json_object_del(labels, "tags"), 0);
     KAP_AUTO_FREE char *text = json_dumps(labels, JSON_SORT_KEYS);
@@ -86,7 +86,7 @@ TEST(any_body_with_a_message_gives_an_open_alert_within_the_limits)
         struct kap_error err;
         for (size_t k = 0; k < KAP_COUNT(members); k++)
             json_object_set_new(body, members[k], make_value(&r, 2));
-        OK(kap_opsgenie_read_alert(body, arena, &request, &err), &err);
+        OK(kap_opsgenie_read_alert(body, NULL, arena, &request, &err), &err);
         request.alert.topic = KAP_STR("t");
         struct kap_event *ev = kap_open_ended_event_new(&request.alert);
         STR_EQ(ev->message, "The disk is full");
