@@ -22,24 +22,22 @@ static size_t find_index(const struct kap_awaited *a, uint64_t order)
     return low;
 }
 
-/* Advances `first` past the entries that are marked as removed. */
-static void drop_removed(struct kap_awaited *a, int64_t now_ns)
+/* Drops the entries before the index `to`, and those after them that are marked as removed. */
+static void drop_entries(struct kap_awaited *a, size_t to, int64_t now_ns)
 {
-    const size_t before = a->first;
-    while (a->first < a->n && a->v[a->first].is_removed)
-        a->first++;
-    if (a->first != before)
+    while (to < a->n && a->v[to].is_removed)
+        to++;
+    if (to != a->first)
         a->since_ns = now_ns;
+    a->first = to;
     if (a->first == a->n)
         a->first = a->n = 0;
 }
 
 void kap_awaited_add(struct kap_awaited *a, uint64_t order, int64_t now_ns)
 {
-    if (a->n - a->first == ENTRIES_MAX) {
-        a->v[a->first].is_removed = true;
-        drop_removed(a, now_ns);
-    }
+    if (a->n - a->first == ENTRIES_MAX)
+        drop_entries(a, a->first + 1, now_ns);
     if (a->n == a->cap && a->first > a->cap / 2) { /* Reuse the free entries at the front instead of growing. */
         memmove(a->v, a->v + a->first, (a->n - a->first) * sizeof *a->v);
         a->n -= a->first;
@@ -62,17 +60,12 @@ void kap_awaited_remove(struct kap_awaited *a, uint64_t order, int64_t now_ns)
     if (at == a->n || a->v[at].order != order)
         return;
     a->v[at].is_removed = true;
-    drop_removed(a, now_ns);
+    drop_entries(a, a->first, now_ns);
 }
 
 void kap_awaited_skip(struct kap_awaited *a, uint64_t order, int64_t now_ns)
 {
-    const size_t at = find_index(a, order);
-    if (at == a->first)
-        return;
-    a->first = at;
-    a->since_ns = now_ns;
-    drop_removed(a, now_ns);
+    drop_entries(a, find_index(a, order), now_ns);
 }
 
 uint64_t kap_awaited_first(const struct kap_awaited *a)

@@ -20,7 +20,6 @@
 
 /* An announced event that is not queued within this time is assumed to be delivered by another member. */
 #define ANNOUNCEMENT_TTL_NS (10 * KAP_S)
-#define KEPT_QUEUES 1024 /* Up to this number of ID queues, empty ones are kept for the next event of their ID. */
 
 int64_t dispatch_now(const struct kap_dispatch *d)
 {
@@ -157,33 +156,31 @@ static struct handler_queue *ensure_handler_queue(struct kap_dispatch *d, struct
 }
 
 /* Returns the queue of an event ID, and creates it if there is none. */
-static struct id_queue *ensure_id_queue(struct kap_dispatch *d, struct handler_queue *hq, struct kap_str event_id)
+static struct id_queue *ensure_id_queue(struct handler_queue *hq, struct kap_str event_id)
 {
     struct id_queue *q = kap_map_get(hq->queues, event_id);
     if (q)
         return q;
     q = KAP_NEW(struct id_queue);
     q->handler_queue = hq;
-    q->last = &q->first;
     q->wakeup.queue = q;
     kap_map_put(hq->queues, event_id, q);
-    d->nqueues++;
     return q;
 }
 
 static void append_delivery(struct kap_dispatch *d, struct id_queue *q, const struct kap_dispatch_delivery *v,
                             int64_t now_ns)
 {
-    struct delivery *del = q->is_embedded_used ? KAP_NEW(struct delivery) : &q->embedded;
-    q->is_embedded_used = true;
-    *del = (struct delivery){ .ev = kap_event_ref(v->ev),
+    struct delivery **at = &q->first;
+    while (*at) /* The list is short, as the caller usually queues an event only when the previous one has ended. */
+        at = &(*at)->next;
+    *at = KAP_NEW(struct delivery);
+    **at = (struct delivery){ .ev = kap_event_ref(v->ev),
                               .order = v->order,
-                              .seq = ++d->delivery_seq,
+                              .seq = ++d->seq,
                               .earlier_failures = v->failed,
                               .passes_on_refusal = v->passes_on_refusal,
                               .arrived_ns = v->arrived_ns ? v->arrived_ns : now_ns };
-    *q->last = del;
-    q->last = &del->next;
     struct handler_queue *hq = q->handler_queue;
     if (hq->pending++ == 0) {
         if (!hq->replaced_ns || now_ns - hq->replaced_ns > REPLACEMENT_NS)
@@ -194,25 +191,9 @@ static void append_delivery(struct kap_dispatch *d, struct id_queue *q, const st
     q->wakeup.send_queue = hq->send_queue;
 }
 
-struct kap_event *dispatch_remove_delivery(struct id_queue *q, struct delivery **at)
-{
-    struct delivery *del = *at;
-    struct kap_event *ev = del->ev;
-    *at = del->next;
-    if (!del->next)
-        q->last = at;
-    if (del == &q->embedded)
-        q->is_embedded_used = false;
-    else
-        kap_free(del);
-    q->handler_queue->pending--;
-    q->handler_queue->send_queue->pending--;
-    return ev;
-}
-
 void dispatch_make_ready(struct kap_dispatch *d, struct id_queue *q)
 {
-    if (q->ready_pos || q->is_running || !q->first)
+    if (q->ready_pos || q->job || q->wakeup.heap_pos || !q->first)
         return;
     struct send_queue *sq = q->handler_queue->send_queue;
     /* A call or SMS that is tried again takes the new alerts with it, so a phone uses only one track. */
@@ -227,38 +208,37 @@ void dispatch_make_ready(struct kap_dispatch *d, struct id_queue *q)
     kap_heap_push(&q->track->ready, q);
 }
 
-static void remove_from_track(struct id_queue *q)
+/* Takes the ID queue out of its track, and removes a delivery. Returns its event, which the caller owns. */
+static struct kap_event *unlink_delivery(struct id_queue *q, struct delivery **at)
 {
+    KAP_AUTO_FREE struct delivery *del = *at;
     if (q->ready_pos)
         kap_heap_remove(&q->track->ready, q->ready_pos - 1);
     q->ready_pos = 0;
-}
-
-void dispatch_forget_failure(struct id_queue *q)
-{
-    kap_free(q->failure);
-    q->failure = NULL;
+    *at = del->next;
+    q->handler_queue->pending--;
+    q->handler_queue->send_queue->pending--;
+    return del->ev;
 }
 
 static void free_id_queue(struct kap_dispatch *d, struct id_queue *q, struct kap_str event_id)
 {
-    remove_from_track(q);
-    dispatch_forget_failure(q);
+    while (q->first)
+        kap_event_unref(unlink_delivery(q, &q->first));
     dispatch_clear_wakeup(d, &q->wakeup);
     kap_map_del(q->handler_queue->queues, event_id);
+    kap_free(q->failure);
     kap_free(q);
-    d->nqueues--;
 }
 
-/* Empty queues are freed if there are many, because most event IDs have events only rarely. Freeing then continues
- * until the handler has no pending deliveries: the last queues of a burst are spread over the heap, and each would keep
- * a page in memory. */
-void dispatch_release_queue(struct kap_dispatch *d, struct id_queue *q, struct kap_str event_id)
+void dispatch_remove_delivery(struct kap_dispatch *d, struct id_queue *q, struct delivery **at)
 {
-    const bool has_many = d->nqueues > KEPT_QUEUES || q->handler_queue->had_many_queues;
-    q->handler_queue->had_many_queues = has_many && q->handler_queue->pending > 0;
-    if (!q->failure && has_many)
-        free_id_queue(d, q, event_id);
+    struct kap_event *ev = unlink_delivery(q, at);
+    if (q->first || q->failure)
+        dispatch_make_ready(d, q);
+    else
+        free_id_queue(d, q, ev->id);
+    kap_event_unref(ev);
 }
 
 static void free_handler_queue(struct kap_dispatch *d, struct handler_queue *hq)
@@ -266,13 +246,8 @@ static void free_handler_queue(struct kap_dispatch *d, struct handler_queue *hq)
     size_t i = 0;
     void *value;
     struct kap_str event_id;
-    while (kap_map_next(hq->queues, &i, &event_id, &value)) {
-        struct id_queue *q = value;
-        remove_from_track(q);
-        while (q->first)
-            kap_event_unref(dispatch_remove_delivery(q, &q->first));
-        free_id_queue(d, q, event_id);
-    }
+    while (kap_map_next(hq->queues, &i, &event_id, &value))
+        free_id_queue(d, value, event_id);
     release_send_queue(d, &hq->own_send_queue);
     kap_map_free(hq->queues);
     kap_free(hq->topic);
@@ -284,10 +259,7 @@ static void free_handler_queue(struct kap_dispatch *d, struct handler_queue *hq)
 
 bool dispatch_is_obsolete(const struct kap_dispatch *d, const struct job *j)
 {
-    bool wanted = false;
-    for (size_t i = 0; i < j->n; i++)
-        wanted |= !j->attempts[i].queue->is_cancelled;
-    return !wanted || dispatch_now(d) > atomic_load(&d->lease_ns);
+    return j->is_cancelled || dispatch_now(d) > atomic_load(&d->lease_ns);
 }
 
 bool dispatch_may_send(void *job)
@@ -302,35 +274,10 @@ bool dispatch_may_send(void *job)
     j->is_send_denied = wait > 0 || dispatch_is_obsolete(d, j);
     if (wait > 0)
         j->send_queue->next_probe_ns = now + wait;
-    if (!j->is_send_denied && !j->cleared_ns) {
+    if (!j->is_send_denied && !j->cleared_ns)
         j->cleared_ns = now;
-        for (size_t i = 0; i < j->n; i++)
-            j->attempts[i].queue->is_committed = true;
-    }
     kap_unlock(&d->lock);
     return !j->is_send_denied;
-}
-
-void dispatch_abort_job(struct kap_dispatch *d, struct job *j)
-{
-    struct send_queue *sq = j->send_queue;
-    kap_burst_note_unsent(&sq->burst, j->former_pause, j->began_ns);
-    for (size_t i = 0; i < j->n; i++) {
-        struct id_queue *q = j->attempts[i].queue;
-        dispatch_end_attempt(q);
-        q->attempts--;
-        if (q->is_cancelled) {
-            q->attempts = q->unsure_attempts = 0;
-            kap_event_unref(dispatch_remove_delivery(q, &q->first));
-        }
-        q->is_cancelled = false;
-        if (q->first)
-            dispatch_make_ready(d, q);
-        else
-            dispatch_release_queue(d, q, j->attempts[i].ev->id);
-    }
-    dispatch_free_job(j);
-    dispatch_start_jobs(d, sq);
 }
 
 /* --- Wakeups on the HTTP thread --- */
@@ -363,12 +310,6 @@ static void set_defaults(struct kap_dispatch_options *o)
 {
     if (!o->clock)
         o->clock = &kap_clock_system;
-    if (!o->http_per_handler)
-        o->http_per_handler = 8;
-    if (!o->blocking_per_handler)
-        o->blocking_per_handler = 2;
-    if (!o->threads)
-        o->threads = 512;
     if (!o->backoff_min_ns)
         o->backoff_min_ns = 250 * KAP_MS;
     if (!o->backoff_max_ns)
@@ -385,15 +326,14 @@ struct kap_dispatch *kap_dispatch_new(const struct kap_dispatch_options *opts)
     atomic_init(&d->lease_ns, INT64_MAX);
     kap_random_seed(&d->random, d->opts.seed);
     kap_mutex_init(&d->lock, "notify/dispatch");
-    kap_cond_init(&d->job_queued);
-    kap_cond_init(&d->thread_ended);
     d->handler_queues = kap_map_new();
     d->shared_queues = kap_map_new();
     d->limited_accounts = kap_map_new();
     d->quotas = kap_map_new();
     kap_heap_init(&d->wakeups, compare_wakeups, on_wakeup_moved);
-    d->http_jobs.last = &d->http_jobs.first;
-    d->pool_jobs.last = &d->pool_jobs.first;
+    TAILQ_INIT(&d->http_jobs);
+    TAILQ_INIT(&d->transfers);
+    d->pool = kap_pool_new("handlers", POOL_THREADS);
     curl_global_init(CURL_GLOBAL_DEFAULT);
     d->multi = kap_http_new_multi();
     kap_thread_start(&d->http_thread, "handlers http", dispatch_run_http_thread, d);
@@ -413,16 +353,13 @@ void dispatch_free_job(struct job *j)
 void kap_dispatch_stop(struct kap_dispatch *d)
 {
     kap_lock(&d->lock);
-    const bool was_stopped = d->is_stopping;
-    d->is_stopping = true;
-    atomic_store(&d->stop_flag, true);
-    pthread_cond_broadcast(&d->job_queued);
-    curl_multi_wakeup(d->multi);
-    while (d->threads)
-        kap_cond_wait(&d->thread_ended, &d->lock);
+    const bool was_stopped = atomic_exchange(&d->is_stopping, true);
     kap_unlock(&d->lock);
-    if (!was_stopped)
-        kap_thread_join(d->http_thread);
+    if (was_stopped)
+        return;
+    curl_multi_wakeup(d->multi);
+    kap_pool_free(d->pool);
+    kap_thread_join(d->http_thread);
 }
 
 void kap_dispatch_free(struct kap_dispatch *d)
@@ -430,10 +367,13 @@ void kap_dispatch_free(struct kap_dispatch *d)
     if (!d)
         return;
     kap_dispatch_stop(d);
-    dispatch_free_transfers(d);
+    for (struct job *j; (j = dispatch_take_job(&d->transfers));) {
+        curl_multi_remove_handle(d->multi, j->http->easy);
+        dispatch_free_job(j);
+    }
     for (struct job *j; (j = dispatch_take_job(&d->http_jobs));)
         dispatch_free_job(j);
-    dispatch_free_quotas(d);
+    kap_map_free(d->quotas);
     size_t i = 0;
     void *value;
     while (kap_map_next(d->handler_queues, &i, NULL, &value))
@@ -448,9 +388,8 @@ void kap_dispatch_free(struct kap_dispatch *d)
         kap_free(value);
     kap_map_free(d->limited_accounts);
     kap_heap_done(&d->wakeups);
+    curl_easy_cleanup(d->idle_easy);
     curl_multi_cleanup(d->multi);
-    pthread_cond_destroy(&d->thread_ended);
-    pthread_cond_destroy(&d->job_queued);
     kap_mutex_destroy(&d->lock);
     kap_free(d);
 }
@@ -458,37 +397,15 @@ void kap_dispatch_free(struct kap_dispatch *d)
 void kap_dispatch_forget(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    kap_buf_add(&key, topic);
-    kap_buf_addc(&key, '\0');
-    kap_buf_add(&key, handler);
+    add_handler_key(&key, topic, handler);
     kap_lock(&d->lock);
     struct handler_queue *hq = kap_map_get(d->handler_queues, kap_buf_str(&key));
-    if (hq && hq->pending == 0 && hq->running == 0 && hq->unconfirmed == 0) {
-        if (d->last_found == hq)
-            d->last_found = NULL;
+    if (hq && hq->pending == 0 && hq->unconfirmed == 0) {
+        d->last_found = NULL;
         kap_map_del(d->handler_queues, kap_buf_str(&key));
         free_handler_queue(d, hq);
     }
     kap_unlock(&d->lock);
-}
-
-/* The handler queues that one call has changed, each listed once. */
-struct touched_queues {
-    struct handler_queue **v;
-    size_t n, cap;
-};
-
-/* Returns the queue of a handler, creating it if necessary, and adds it to `touched`. */
-static struct handler_queue *touch_handler_queue(struct kap_dispatch *d, struct touched_queues *touched,
-                                                 struct kap_str topic, struct kap_str handler)
-{
-    struct handler_queue *hq = ensure_handler_queue(d, topic, handler);
-    if (!hq->is_touched) {
-        KAP_GROW(touched->v, touched->cap, touched->n + 1);
-        touched->v[touched->n++] = hq;
-        hq->is_touched = true;
-    }
-    return hq;
 }
 
 /* Returns whether two events are the same object, or have the same key in the replicated log. */
@@ -497,36 +414,45 @@ static bool is_same_event(const struct kap_event *a, const struct kap_event *b)
     return a == b || ((a->key[0] || a->key[1]) && a->key[0] == b->key[0] && a->key[1] == b->key[1]);
 }
 
+/* Queues a delivery, and returns the queue of its handler. Starts no job. */
+static struct handler_queue *queue_delivery(struct kap_dispatch *d, const struct kap_dispatch_delivery *v,
+                                            int64_t now_ns)
+{
+    struct handler_queue *hq = ensure_handler_queue(d, v->ev->topic, v->handler);
+    struct id_queue *q = ensure_id_queue(hq, v->ev->id);
+    /* If the event is queued again while its earlier delivery is being attempted or waits for a retry, that delivery is
+     * enough. */
+    if (!q->first || !is_same_event(q->first->ev, v->ev))
+        append_delivery(d, q, v, now_ns);
+    else if (q->job)
+        q->job->is_cancelled = false;
+    kap_awaited_remove(&hq->own_send_queue.awaited, v->order, now_ns);
+    dispatch_make_ready(d, q);
+    return hq;
+}
+
 void kap_dispatch_send_all(struct kap_dispatch *d, const struct kap_dispatch_delivery *v, size_t n,
                            const struct kap_dispatch_outcome *confirmed, size_t nconfirmed)
 {
-    struct touched_queues touched = { 0 };
+    KAP_AUTO_FREE struct handler_queue **touched = KAP_ARRAY(struct handler_queue *, n + nconfirmed + 1);
     kap_lock(&d->lock);
     const int64_t now_ns = dispatch_now(d);
     for (size_t i = 0; i < n; i++) {
-        struct handler_queue *hq = touch_handler_queue(d, &touched, v[i].ev->topic, v[i].handler);
-        struct id_queue *q = ensure_id_queue(d, hq, v[i].ev->id);
-        /* If the event is queued again while its earlier delivery is being attempted or waits for a retry, that
-         * delivery is enough. */
-        if (q->first && is_same_event(q->first->ev, v[i].ev))
-            q->is_cancelled = false;
-        else
-            append_delivery(d, q, &v[i], now_ns);
-        kap_awaited_remove(&hq->own_send_queue.awaited, v[i].order, now_ns);
-        if (!q->wakeup.heap_pos) /* A queue with a wakeup waits for a retry. */
-            dispatch_make_ready(d, q);
+        touched[i] = queue_delivery(d, &v[i], now_ns);
+        touched[i]->is_touched = true;
     }
     for (size_t i = 0; i < nconfirmed; i++) {
-        struct handler_queue *hq = touch_handler_queue(d, &touched, confirmed[i].ev->topic, confirmed[i].handler);
-        if (hq->unconfirmed > 0)
-            hq->unconfirmed--;
+        struct handler_queue *hq = touched[n + i] = ensure_handler_queue(d, confirmed[i].ev->topic,
+                                                                         confirmed[i].handler);
+        hq->unconfirmed -= hq->unconfirmed > 0;
+        hq->is_touched = true;
     }
-    for (size_t i = 0; i < touched.n; i++) {
-        touched.v[i]->is_touched = false;
-        dispatch_start_jobs(d, touched.v[i]->send_queue);
+    for (size_t i = 0; i < n + nconfirmed; i++) {
+        if (touched[i]->is_touched)
+            dispatch_start_jobs(d, touched[i]->send_queue);
+        touched[i]->is_touched = false;
     }
     kap_unlock(&d->lock);
-    kap_free((void *)touched.v);
 }
 
 void kap_dispatch_announce(struct kap_dispatch *d, const struct kap_dispatch_position *v, size_t n)
@@ -548,37 +474,39 @@ void kap_dispatch_send(struct kap_dispatch *d, struct kap_event *ev, struct kap_
                           0);
 }
 
+static bool cancel_delivery(struct kap_dispatch *d, struct id_queue *q, const struct kap_event *ev)
+{
+    struct send_queue *sq = q->handler_queue->send_queue;
+    struct delivery **at = &q->first;
+    while (*at && !is_same_event((*at)->ev, ev))
+        at = &(*at)->next;
+    struct job *j = at == &q->first ? q->job : NULL;
+    /* An attempt can no longer be cancelled once its event is being sent, or if it shares its job with other events. */
+    if (!*at || (j && (j->cleared_ns || j->n > 1 || j->is_cancelled)))
+        return false;
+    if (j) {
+        j->is_cancelled = d->has_cancelled_jobs = true;
+        curl_multi_wakeup(d->multi);
+        return true;
+    }
+    if (at == &q->first) {
+        q->attempts = 0; /* The failure is kept, as the event may be queued again. */
+        dispatch_clear_wakeup(d, &q->wakeup);
+    }
+    if (q->failure)
+        d->has_cancelled_failures = true;
+    dispatch_remove_delivery(d, q, at);
+    dispatch_start_jobs(d, sq);
+    return true;
+}
+
 bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, struct kap_str handler)
 {
     kap_lock(&d->lock);
-    struct handler_queue *hq = ensure_handler_queue(d, ev->topic, handler);
-    struct id_queue *q = kap_map_get(hq->queues, ev->id);
-    struct delivery **at = q ? &q->first : NULL;
-    while (at && *at && !is_same_event((*at)->ev, ev))
-        at = &(*at)->next;
-    const bool is_running = at && *at && q->is_running && *at == q->first;
-    const bool can_cancel = at && *at && !(is_running && (q->is_committed || q->is_cancelled));
-    if (can_cancel && is_running) {
-        q->is_cancelled = d->has_cancelled_jobs = true;
-        curl_multi_wakeup(d->multi);
-    } else if (can_cancel) {
-        if (at == &q->first) {
-            q->attempts = 0; /* The failure is kept, as the event may be queued again. */
-            dispatch_clear_wakeup(d, &q->wakeup);
-        }
-        remove_from_track(q);
-        struct kap_event *taken = dispatch_remove_delivery(q, at);
-        if (q->failure)
-            d->has_cancelled_failures = true;
-        if (!q->first && !q->failure)
-            free_id_queue(d, q, taken->id);
-        else if (!q->wakeup.heap_pos)
-            dispatch_make_ready(d, q);
-        kap_event_unref(taken);
-        dispatch_start_jobs(d, hq->send_queue);
-    }
+    struct id_queue *q = kap_map_get(ensure_handler_queue(d, ev->topic, handler)->queues, ev->id);
+    const bool is_cancelled = q && cancel_delivery(d, q, ev);
     kap_unlock(&d->lock);
-    return can_cancel;
+    return is_cancelled;
 }
 
 bool kap_dispatch_is_paused(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id)
@@ -587,7 +515,7 @@ bool kap_dispatch_is_paused(struct kap_dispatch *d, struct kap_str topic, struct
     const struct handler_queue *hq = find_handler_queue(d, topic, handler);
     bool is_paused = hq && !hq->send_queue->is_shared && kap_burst_is_paused(&hq->send_queue->burst, dispatch_now(d));
     const struct id_queue *q = is_paused ? kap_map_get(hq->queues, id) : NULL;
-    if (q && q->first && (q->is_running || q->first->is_sent_alone))
+    if (q && q->first && (q->job || q->first->is_sent_alone))
         is_paused = false;
     kap_unlock(&d->lock);
     return is_paused;
@@ -600,7 +528,7 @@ void kap_dispatch_note_ended(struct kap_dispatch *d, struct kap_str topic, struc
     kap_lock(&d->lock);
     const struct handler_queue *hq = find_handler_queue(d, topic, handler);
     struct id_queue *q = hq ? kap_map_get(hq->queues, id) : NULL;
-    if (q && !q->first && !q->is_running)
+    if (q && !q->first)
         free_id_queue(d, q, id);
     kap_unlock(&d->lock);
 }

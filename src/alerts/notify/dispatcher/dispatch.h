@@ -110,14 +110,8 @@ struct kap_dispatch_options {
     bool (*describe)(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
     /* The caller will confirm each outcome with kap_dispatch_send_all(). */
     bool confirms_outcomes;
-    /* In the following limits, 0 selects the default, which is given in parentheses. Concurrent requests of one HTTP
-     * handler (8). */
-    unsigned http_per_handler;
-    /* Concurrent attempts of one handler that does not use HTTP (2). */
-    unsigned blocking_per_handler;
-    /* Size of the pool (512). One destination server gets at most an eighth. */
-    unsigned threads;
-    /* Pause after the first failure (250 ms). Each further failure doubles it. */
+    /* In the following limits, 0 selects the default, which is given in parentheses. Pause after the first failure
+     * (250 ms). Each further failure doubles it. */
     int64_t backoff_min_ns;
     /* Longest pause between attempts (15 s). */
     int64_t backoff_max_ns;

@@ -38,9 +38,13 @@
 #include "base/containers/map.h"
 #include "base/numbers/random.h"
 #include "base/threads/lock.h"
+#include "base/threads/pool.h"
+
+#include <sys/queue.h>
 
 /* After this many consecutive failures, a track makes only one attempt at a time, with pauses in between. */
 #define THROTTLE_AFTER_FAILURES 5
+#define POOL_THREADS 512 /* The most threads for handlers that block. */
 
 struct handler_queue;
 struct id_queue;
@@ -92,25 +96,18 @@ struct failure {
     char error[];
 };
 
-/* The deliveries of one event ID to one handler, oldest first. Only the first one is attempted. */
+/* The deliveries of one event ID to one handler, oldest first. Only the first one is attempted. The queue exists as
+ * long as it has a delivery or a failure. */
 struct id_queue {
     struct handler_queue *handler_queue;
-    /* Linked list of the deliveries. `last` points to the link at which the next one is appended. */
-    struct delivery *first, **last;
-    /* Storage for one delivery. It saves an allocation, because most ID queues never have two deliveries at a time. */
-    struct delivery embedded;
-    bool is_embedded_used;
+    /* Linked list of the deliveries. */
+    struct delivery *first;
     /* Number of attempts at the first delivery since it was queued, including a running one. */
     unsigned attempts;
     /* Number of attempts that ended with KAP_UNSURE, which means that the event may have arrived. */
     unsigned unsure_attempts;
-    /* A job is attempting the first delivery. */
-    bool is_running;
-    /* The running attempt can no longer be cancelled: its event is being sent, or shares its job with other events. */
-    bool is_committed;
-    /* The first delivery was cancelled during its attempt. It is removed when the job ends, and its event is not
-     * sent. */
-    bool is_cancelled;
+    /* The job that is attempting the first delivery, or NULL. */
+    struct job *job;
     /* In a shared or rate-limited send queue, the highest level that waits for the first delivery. Otherwise it is OK.
      */
     enum kap_level urgency;
@@ -159,9 +156,6 @@ struct send_queue {
     int64_t next_probe_ns;
     /* Positions of deliveries that the caller has announced and not queued yet. */
     struct kap_awaited awaited;
-    /* The handler gets the events of all IDs in order (it has `send_many`), so first attempts wait briefly for earlier
-     * events in `awaited`. */
-    bool sends_in_order;
     /* So many attempts have failed in a row that the handler is presumed down. The next success clears the flag. */
     bool is_down;
     /* A paging service has answered with 429, and deliveries have been waiting ever since. The worst alerts go first
@@ -218,26 +212,21 @@ struct handler_queue {
     int64_t delay_ns;
     /* Error of the latest failed attempt. */
     char error[256];
-    /* The running call of kap_dispatch_send_all() has listed this handler queue as changed. */
+    /* The running call of kap_dispatch_send_all() still has to start the jobs of this handler queue. */
     bool is_touched;
-    /* The dispatcher has had very many ID queues since this handler queue was last empty. Its ID queues are then freed
-     * as they become empty, instead of being kept for reuse. */
-    bool had_many_queues;
 };
 
 /* One delivery's part in a job. */
 struct attempt {
     struct id_queue *queue;    /* The attempt is at this queue's first delivery, which stays queued meanwhile. */
     struct kap_event *ev;      /* The attempt holds its own reference to the event. */
-    unsigned number;           /* 1 for the first attempt at this event. */
-    int64_t arrived_ns;        /* When the event arrived. */
     enum kap_page_state state; /* Either all attempts of a job are due, or none is and the job sends nothing. */
 };
 
 /* One request or message to an endpoint, which carries the attempts at one or more deliveries of a handler. */
 struct job {
-    /* Link in the job_list in which the job waits for a thread. */
-    struct job *next;
+    /* Link in the job_list in which the job waits for a thread or a quota, or for its HTTP response. */
+    TAILQ_ENTRY(job) link;
     struct send_queue *send_queue;
     /* A reference to the handler. If that does not exist or is disabled, the field is NULL and the job fails. */
     struct kap_handler *handler;
@@ -245,8 +234,6 @@ struct job {
     struct quota *quota;
     /* The request, once the HTTP thread has built it. NULL if the job runs in the pool. */
     struct kap_http_send *http;
-    /* Links in kap_dispatch.transfers. Only the HTTP thread uses them. */
-    struct job *next_transfer, *prev_transfer;
     /* When the job was created. */
     int64_t began_ns;
     /* The pause of its queue's burst before the job, which applies again if the job reaches nobody. */
@@ -254,8 +241,10 @@ struct job {
     struct kap_dispatch *dispatch;
     /* When dispatch_may_send() first allowed the job to send, or 0 if it has not yet. */
     int64_t cleared_ns;
-    /* The latest call of dispatch_may_send() returned false. */
+    /* The job was stopped from sending, for example by dispatch_may_send(). */
     bool is_send_denied;
+    /* The job's only delivery was cancelled before it was sent. It is removed when the job ends. */
+    bool is_cancelled;
     /* The job must not reuse a connection, so that it proves that the endpoint is reachable. Set if other members are
      * unreachable and the handler has had no recent success. */
     bool needs_new_connection;
@@ -269,23 +258,15 @@ struct job {
     struct attempt attempts[];
 };
 
-/* A FIFO list of jobs. `last` points to the link at which the next one is appended. */
-struct job_list {
-    struct job *first, **last;
-};
+TAILQ_HEAD(job_list, job);
 
 /* The dispatcher: the queues of all handlers, and the threads that run their jobs. */
 struct kap_dispatch {
     struct kap_dispatch_options opts;
     /* Protects the fields below, except the atomic ones and those of the HTTP thread. */
     kap_mutex lock;
-    /* `job_queued` wakes an idle thread of the pool. `thread_ended` wakes kap_dispatch_stop(), which waits for the
-     * pool. */
-    pthread_cond_t job_queued, thread_ended;
-    /* kap_dispatch_stop() was called. No further job starts. */
-    bool is_stopping;
-    /* A copy of `is_stopping` that running handlers read without the lock. */
-    atomic_bool stop_flag;
+    /* kap_dispatch_stop() was called. No further job starts. Running handlers read it without the lock. */
+    atomic_bool is_stopping;
     /* Set for good once a delivery is cancelled after a failed attempt. Until then kap_dispatch_note_ended() has
      * nothing to do, and takes no lock. */
     atomic_bool has_cancelled_failures;
@@ -305,20 +286,16 @@ struct kap_dispatch {
     /* Result of the latest lookup in `handler_queues`, because the next one is often for the same handler. May be
      * NULL. */
     struct handler_queue *last_found;
-    /* Number of ID queues in all handler queues. */
-    size_t nqueues;
     /* The wakeups that are set, with the earliest on top. */
     struct kap_heap wakeups;
-    /* `seq` is the counter for wakeup.seq and id_queue.ready_seq, and `delivery_seq` that for delivery.seq. */
-    uint64_t seq, delivery_seq;
-    /* Jobs that wait for the HTTP thread, and jobs that wait for a thread of the pool. */
-    struct job_list http_jobs, pool_jobs;
+    /* The counter for wakeup.seq, delivery.seq and id_queue.ready_seq. */
+    uint64_t seq;
+    /* Jobs that wait for the HTTP thread. */
+    struct job_list http_jobs;
+    /* Runs the jobs of handlers that block. */
+    struct kap_pool *pool;
     /* The struct quota of each destination server that has jobs for the pool. */
     struct kap_map *quotas;
-    /* Number of threads in the pool, and of those among them that wait for `job_queued`. */
-    unsigned threads, idle_threads;
-    /* Number of threads in the pool that are finishing a job. Each will take another one without a signal. */
-    unsigned finishing_threads;
     /* Runs all HTTP requests and the wakeups. */
     pthread_t http_thread;
     /* When the HTTP thread wakes up by itself. An earlier wakeup has to interrupt its wait. */
@@ -326,7 +303,7 @@ struct kap_dispatch {
     /* The libcurl handle that runs the requests. Other threads only call curl_multi_wakeup() on it. */
     CURLM *multi;
     /* Jobs whose HTTP request is in progress. Only the HTTP thread uses the list. */
-    struct job *transfers;
+    struct job_list transfers;
     /* A libcurl handle for the next request to reuse, or NULL. Only the HTTP thread uses it. */
     CURL *idle_easy;
 };
@@ -357,30 +334,23 @@ void dispatch_free_job(struct job *j);
  * their endpoint, right before they send. Returns false if the job is obsolete, or if the endpoint has not been
  * reachable for long enough while other members are unreachable. Call it without the lock. */
 bool dispatch_may_send(void *job);
-/* Returns whether the job must not be sent, because other members may have delivered its events: all its deliveries
- * were cancelled, or the lease has ended. */
+/* Returns whether the job must not be sent, because other members may have delivered its events: it was cancelled, or
+ * the lease has ended. */
 bool dispatch_is_obsolete(const struct kap_dispatch *d, const struct job *j);
-/* Ends and frees a job whose events were not sent. Cancelled deliveries are removed, and the others become ready again.
- * This counts as neither an attempt nor a failure, and no outcome is reported. */
-void dispatch_abort_job(struct kap_dispatch *d, struct job *j);
 /* Processes the wakeups that are due, which may start jobs. Returns how many milliseconds the HTTP thread may sleep, at
  * most 1000. */
 int dispatch_run_wakeups(struct kap_dispatch *d);
 
-/* Appends a job to the list. */
-void dispatch_add_job(struct job_list *js, struct job *j);
 /* Sets a wakeup, or moves it to another time. */
 void dispatch_set_wakeup(struct kap_dispatch *d, struct wakeup *w, int64_t at_ns);
 /* Cancels a wakeup, if it is set. */
 void dispatch_clear_wakeup(struct kap_dispatch *d, struct wakeup *w);
 /* Puts an ID queue into the track for first attempts or for retries. Does nothing if the queue is empty, running or
- * ready. Starts no job. */
+ * ready, or waits for its wakeup. Starts no job. */
 void dispatch_make_ready(struct kap_dispatch *d, struct id_queue *q);
-/* Removes the delivery that the link `at` points to. Returns its event, whose reference passes to the caller. */
-struct kap_event *dispatch_remove_delivery(struct id_queue *q, struct delivery **at);
-/* Frees an ID queue that has become empty, or keeps it for the next event of its ID. The caller must not use `q`
- * afterwards. */
-void dispatch_release_queue(struct kap_dispatch *d, struct id_queue *q, struct kap_str event_id);
+/* Removes the delivery that the link `at` points to, and makes the ID queue ready for its next one. This may free `q`.
+ * Starts no job. */
+void dispatch_remove_delivery(struct kap_dispatch *d, struct id_queue *q, struct delivery **at);
 /* Starts all jobs that the send queue may start now, and sets its wakeup if the next one has to wait for a certain
  * time. Call it after each change that may allow an attempt. */
 void dispatch_start_jobs(struct kap_dispatch *d, struct send_queue *sq);
@@ -388,16 +358,12 @@ void dispatch_start_jobs(struct kap_dispatch *d, struct send_queue *sq);
 void dispatch_init_send_queue(struct send_queue *sq);
 /* Returns a new reference to the handler of the queue, or NULL if it does not exist. */
 struct kap_handler *dispatch_find_handler(const struct kap_dispatch *d, const struct handler_queue *hq);
-/* Stops counting the attempt at the first delivery of an ID queue as running. */
-void dispatch_end_attempt(struct id_queue *q);
-/* Frees the `failure` of an ID queue, if it has one. */
-void dispatch_forget_failure(struct id_queue *q);
 
 /* --- Results (dispatch_retry.c) --- */
 /* Ends a job: removes its deliveries or schedules their retries, starts further jobs, reports the outcomes to the
  * callbacks, and frees `j`. `verdicts` has one element for each attempt. `has_response` says that an HTTP endpoint
- * responded, with whatever status. The lock is released during the callbacks. A job whose delivery was cancelled ends
- * as with dispatch_abort_job() instead. */
+ * responded, with whatever status. The lock is released during the callbacks. A job that was cancelled, or was denied
+ * before it sent anything, counts as neither an attempt nor a failure, and has no outcomes. */
 void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
                          bool has_response);
 
@@ -427,23 +393,16 @@ void dispatch_note_rate_limit(struct kap_dispatch *d, const struct id_queue *q, 
 int64_t dispatch_get_account_wait(struct kap_dispatch *d, const struct id_queue *q, const struct kap_handler *h);
 
 /* --- Quotas of the pool (dispatch_quotas.c) --- */
-/* Counts a job against the quota of its destination server. Returns false if that is used up. The job then waits in the
- * quota's list. */
-bool dispatch_acquire_quota(struct kap_dispatch *d, struct job *j);
-/* Releases the quota of a finished job. If another job waits for that quota, moves it to `pool_jobs` without a signal,
- * because the calling thread is about to look there. */
+/* Queues a job for the pool. If its destination server has used up its quota, the job waits for that first. */
+void dispatch_submit_to_pool(struct kap_dispatch *d, struct job *j);
+/* Releases the quota of a finished job, or passes it to the next job that waits for it. */
 void dispatch_release_quota(struct kap_dispatch *d, const struct job *j);
-/* Frees all quotas and all jobs that wait for the pool. Call it after the threads have ended, without the lock. */
-void dispatch_free_quotas(struct kap_dispatch *d);
 
 /* --- Threads (dispatch_run.c) --- */
-/* Main function of a thread of the pool, which runs the handlers that block. Takes the lock itself. */
-void *dispatch_run_pool_thread(void *d);
+void dispatch_run_blocking(void *job);   /* Runs and finishes a job on a thread of the pool. Takes the lock itself. */
 void *dispatch_run_http_thread(void *d); /* Main function of the HTTP thread. Takes the lock itself. */
 /* Builds the request of a job of the HTTP thread. Returns false if nothing can or needs to be sent, in which case the
  * job is finished and freed. Call it without the lock. */
 bool dispatch_build_request(struct kap_dispatch *d, struct job *j);
-/* Aborts and frees the HTTP requests in progress. Call it after the HTTP thread has ended, without the lock. */
-void dispatch_free_transfers(struct kap_dispatch *d);
 
 #endif

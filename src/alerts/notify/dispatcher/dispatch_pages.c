@@ -68,18 +68,14 @@ enum kap_level dispatch_get_urgency(const struct kap_dispatch *d, const struct i
 
 static void sort_track(const struct kap_dispatch *d, struct track *t)
 {
-    const size_t n = t->ready.n;
-    KAP_AUTO_FREE struct id_queue **all = KAP_ARRAY(struct id_queue *, n + 1);
-    for (size_t i = 0; i < n; i++)
-        all[i] = t->ready.items[i];
-    for (size_t i = 0; i < n; i++) {
-        const enum kap_level urgency = dispatch_get_urgency(d, all[i]);
-        if (urgency == all[i]->urgency)
-            continue;
-        kap_heap_remove(&t->ready, all[i]->ready_pos - 1);
-        all[i]->urgency = urgency;
-        kap_heap_push(&t->ready, all[i]);
+    struct kap_heap unsorted = t->ready;
+    kap_heap_init(&t->ready, unsorted.cmp, unsorted.moved);
+    for (size_t i = 0; i < unsorted.n; i++) {
+        struct id_queue *q = unsorted.items[i];
+        q->urgency = dispatch_get_urgency(d, q);
+        kap_heap_push(&t->ready, q);
     }
+    kap_heap_done(&unsorted);
 }
 
 int64_t dispatch_sort_pages(const struct kap_dispatch *d, struct send_queue *sq)

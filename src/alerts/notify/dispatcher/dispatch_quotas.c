@@ -39,38 +39,30 @@ static struct kap_str make_key(const uint64_t *server)
     return kap_strn((const char *)server, sizeof *server);
 }
 
-bool dispatch_acquire_quota(struct kap_dispatch *d, struct job *j)
+void dispatch_submit_to_pool(struct kap_dispatch *d, struct job *j)
 {
     const uint64_t server = identify_server(j->handler);
     struct quota *q = kap_map_get(d->quotas, make_key(&server));
     if (!q) {
         q = KAP_NEW(struct quota);
-        *q = (struct quota){ .server = server, .waiting.last = &q->waiting.first };
+        q->server = server;
+        TAILQ_INIT(&q->waiting);
         kap_map_put(d->quotas, make_key(&server), q);
     }
     j->quota = q;
-    if (q->admitted * QUOTA_DIVISOR >= d->opts.threads && q->admitted >= j->handler->concurrency) {
-        dispatch_add_job(&q->waiting, j);
-        return false;
+    if (q->admitted >= POOL_THREADS / QUOTA_DIVISOR && q->admitted >= j->handler->concurrency) {
+        TAILQ_INSERT_TAIL(&q->waiting, j, link);
+        return;
     }
     q->admitted++;
-    return true;
+    kap_pool_run(d->pool, dispatch_run_blocking, j);
 }
 
 void dispatch_release_quota(struct kap_dispatch *d, const struct job *j)
 {
     struct quota *q = j->quota;
-    if (q->waiting.first)
-        dispatch_add_job(&d->pool_jobs, dispatch_take_job(&q->waiting));
+    if (!TAILQ_EMPTY(&q->waiting))
+        kap_pool_run(d->pool, dispatch_run_blocking, dispatch_take_job(&q->waiting));
     else if (--q->admitted == 0)
         kap_free(kap_map_del(d->quotas, make_key(&q->server)));
-}
-
-void dispatch_free_quotas(struct kap_dispatch *d)
-{
-    for (struct job *j; (j = dispatch_take_job(&d->pool_jobs));) {
-        dispatch_release_quota(d, j);
-        dispatch_free_job(j);
-    }
-    kap_map_free(d->quotas);
 }

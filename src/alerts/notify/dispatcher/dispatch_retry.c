@@ -11,6 +11,8 @@
 #include "base/daemon/shadow.h"
 #include "base/daemon/timeouts.h"
 
+#include <assert.h>
+
 /* The longest pause of a throttled track if the endpoint does respond, since it may accept the next event. */
 #define RESPONDING_PAUSE_NS KAP_S
 /* The longest pause between two attempts at a call or an SMS. With a longer one, the person on call would be the last
@@ -36,7 +38,7 @@ static void note_failure(const struct kap_dispatch *d, struct id_queue *q, const
 {
     const size_t size = strlen(error) + 1;
     const struct delivery *del = q->first;
-    dispatch_forget_failure(q);
+    kap_free(q->failure);
     q->failure = kap_alloc(sizeof *q->failure + size);
     *q->failure = (struct failure){ .level = del->ev->level,
                                     .time_ns = del->ev->time_ns,
@@ -46,18 +48,18 @@ static void note_failure(const struct kap_dispatch *d, struct id_queue *q, const
     memcpy(q->failure->error, error, size);
 }
 
-static void log_failure(const struct handler_queue *hq, const struct kap_event *ev, unsigned attempts,
-                        enum kap_verdict verdict, const char *error)
+static void log_failure(const struct handler_queue *hq, const struct kap_dispatch_outcome *o)
 {
     /* Of the attempts that are retried, only numbers 1, 2, 4, 8 and so on are logged. */
-    if (verdict == KAP_RETRY && (attempts & (attempts - 1)) != 0)
+    if (o->verdict == KAP_RETRY && (o->attempts & (o->attempts - 1)) != 0)
         return;
     /* Messages about retries have their own rate limit, so that they cannot suppress those about lost events. */
     static struct kap_log_limit limits[2];
-    kap_log_limited(&limits[verdict == KAP_RETRY], KAP_LOG_ERROR, "alert",
-                    verdict == KAP_RETRY ? "failed to deliver alert, will retry" : "failed to deliver alert, gave up",
-                    kap_kv_s("topic", hq->topic), kap_kv_s("handler", hq->handler), kap_kv_n("event", ev->id),
-                    kap_kv_i("attempt", attempts), kap_kv_s("err", error));
+    kap_log_limited(&limits[o->verdict == KAP_RETRY], KAP_LOG_ERROR, "alert",
+                    o->verdict == KAP_RETRY ? "failed to deliver alert, will retry"
+                                            : "failed to deliver alert, gave up",
+                    kap_kv_s("topic", hq->topic), kap_kv_s("handler", hq->handler), kap_kv_n("event", o->ev->id),
+                    kap_kv_i("attempt", o->attempts), kap_kv_s("err", o->error));
 }
 
 /* Makes all deliveries that wait for a retry ready at once, except those whose event may have arrived already. */
@@ -115,79 +117,92 @@ static void note_track_failure(struct kap_dispatch *d, struct handler_queue *hq,
             kap_kv_s("handler", hq->handler), kap_kv_i("pending", (int64_t)hq->pending), kap_kv_s("err", error));
 }
 
-/* Ends one attempt of a job: schedules the retry, or removes the delivery. `retry_after_ns` is the pause that the
- * endpoint has asked for, or 0. `is_passed_on` means that the retry is left to another member. */
-static void finish_attempt(struct kap_dispatch *d, const struct attempt *a, enum kap_verdict verdict, bool is_passed_on,
-                           int64_t retry_after_ns, const char *error, bool has_response)
+/* Stops counting the attempt at the first delivery of an ID queue as running. */
+static void end_attempt(struct id_queue *q)
+{
+    assert(q->job);
+    q->job = NULL;
+    q->track->running--;
+    q->handler_queue->running--;
+    q->handler_queue->send_queue->running--;
+}
+
+/* Removes the first delivery of an ID queue, which this may free. */
+static void end_delivery(struct kap_dispatch *d, struct id_queue *q)
+{
+    q->attempts = q->unsure_attempts = 0;
+    dispatch_remove_delivery(d, q, &q->first);
+}
+
+/* Schedules the next attempt at the first delivery of an ID queue. `retry_after_ns` is the pause that the endpoint has
+ * asked for, or 0. */
+static void schedule_retry(struct kap_dispatch *d, struct id_queue *q, int64_t retry_after_ns)
+{
+    struct send_queue *sq = q->handler_queue->send_queue;
+    const int64_t now_ns = dispatch_now(d), backoff_ns = compute_backoff(d, q->attempts);
+    if (q->unsure_attempts) {
+        dispatch_set_wakeup(d, &q->wakeup,
+                            now_ns + KAP_MAX(UNSURE_PAUSE_NS << 2 * (q->unsure_attempts - 1), backoff_ns));
+    } else if (sq->is_for_phone) {
+        /* The alerts for a phone wait together, since a backoff for each would split them into several messages. */
+        sq->retry_after_ns = KAP_MAX(sq->retry_after_ns, now_ns + KAP_MIN(backoff_ns, PHONE_PAUSE_NS));
+        dispatch_make_ready(d, q);
+    } else {
+        dispatch_set_wakeup(d, &q->wakeup, now_ns + KAP_MAX(retry_after_ns, backoff_ns));
+    }
+}
+
+/* Ends one attempt of a job with its outcome: schedules the retry, or removes the delivery. */
+static void finish_attempt(struct kap_dispatch *d, const struct job *j, const struct attempt *a,
+                           const struct kap_dispatch_outcome *o, bool has_response)
 {
     struct id_queue *q = a->queue;
     struct handler_queue *hq = q->handler_queue;
     struct send_queue *sq = hq->send_queue;
-    const int64_t pause_ns = q->unsure_attempts ? UNSURE_PAUSE_NS << 2 * (q->unsure_attempts - 1) : retry_after_ns;
+    const int64_t retry_after_ns = j->http ? j->http->pause_ns : 0;
     if (retry_after_ns > 0)
         sq->retry_after_ns = KAP_MAX(sq->retry_after_ns, dispatch_now(d) + retry_after_ns);
-    dispatch_end_attempt(q);
+    end_attempt(q);
     hq->unconfirmed += d->opts.confirms_outcomes;
     if (a->state == KAP_PAGE_REPLACED) {
         hq->replaced_ns = dispatch_now(d);
     } else if (a->state != KAP_PAGE_DUE) {
         /* Nothing was sent. Earlier failures no longer matter if nothing else waits. */
         hq->failing_since_ns = hq->pending > 1 ? hq->failing_since_ns : 0;
-    } else if (verdict == KAP_SENT) {
+    } else if (o->verdict == KAP_SENT) {
         note_success(d, hq);
         /* The sum starts again after 146 years, which a flood of late deliveries can reach. */
-        hq->delay_ns = hq->delay_ns % (INT64_MAX / 2) + KAP_MAX(dispatch_now(d) - a->arrived_ns, 0);
+        hq->delay_ns = hq->delay_ns % (INT64_MAX / 2) + KAP_MAX(dispatch_now(d) - q->first->arrived_ns, 0);
         if (a->ev->level == KAP_LEVEL_CRITICAL)
             sq->last_critical_ns = dispatch_now(d);
     } else {
         hq->failed++;
-        snprintf(hq->error, sizeof hq->error, "%s", error);
-        log_failure(hq, a->ev, q->attempts + q->first->earlier_failures, verdict, error);
-        if (verdict == KAP_RETRY && !is_passed_on) /* A refusal says nothing about the endpoint's health. */
-            note_track_failure(d, hq, q->track, error, has_response);
+        hq->given_up += o->verdict == KAP_GIVE_UP;
+        snprintf(hq->error, sizeof hq->error, "%s", o->error);
+        log_failure(hq, o);
     }
-    if (verdict == KAP_RETRY && !is_passed_on && sq->is_for_phone && !q->unsure_attempts) {
-        /* The alerts for a phone wait together, since a backoff for each would split them into several messages. */
-        note_failure(d, q, error);
-        const int64_t backoff_ns = compute_backoff(d, q->attempts);
-        sq->retry_after_ns = KAP_MAX(sq->retry_after_ns,
-                                     dispatch_now(d) + KAP_MAX(pause_ns, KAP_MIN(backoff_ns, PHONE_PAUSE_NS)));
-        dispatch_make_ready(d, q);
+    if (o->verdict != KAP_RETRY || o->is_passed_on) { /* A refusal says nothing about the endpoint's health. */
+        kap_free(KAP_STEAL(q->failure));
+        end_delivery(d, q);
         return;
     }
-    if (verdict == KAP_RETRY && !is_passed_on) {
-        note_failure(d, q, error);
-        dispatch_set_wakeup(d, &q->wakeup, dispatch_now(d) + KAP_MAX(pause_ns, compute_backoff(d, q->attempts)));
-        return;
-    }
-    hq->given_up += verdict == KAP_GIVE_UP;
-    q->attempts = q->unsure_attempts = 0;
-    dispatch_forget_failure(q);
-    kap_event_unref(dispatch_remove_delivery(q, &q->first)); /* The attempt has another reference. */
-    if (q->first)
-        dispatch_make_ready(d, q);
-    else
-        dispatch_release_queue(d, q, a->ev->id);
+    note_track_failure(d, hq, q->track, o->error, has_response);
+    note_failure(d, q, o->error);
+    schedule_retry(d, q, retry_after_ns);
+    if (j->http && j->http->status == 429)
+        dispatch_note_rate_limit(d, q, j->handler);
 }
 
-/* Turns KAP_UNSURE into KAP_RETRY, or into KAP_GIVE_UP after UNSURE_ATTEMPTS of them. Returns other verdicts
- * unchanged. */
-static enum kap_verdict resolve_unsure(struct id_queue *q, enum kap_verdict verdict)
+/* Returns the verdict that an attempt is reported with. KAP_UNSURE is retried until it has occurred UNSURE_ATTEMPTS
+ * times. Retries also end if the event is too old, or the handler has been undefined for the grace period. */
+static enum kap_verdict resolve_verdict(const struct kap_dispatch *d, struct id_queue *q, enum kap_verdict verdict)
 {
-    if (verdict != KAP_UNSURE)
-        return verdict;
-    return ++q->unsure_attempts < UNSURE_ATTEMPTS ? KAP_RETRY : KAP_GIVE_UP;
-}
-
-/* Returns whether the handler has been undefined for longer than the grace period. */
-static bool is_handler_gone(const struct kap_dispatch *d, const struct handler_queue *hq)
-{
-    return hq->missing_since_ns && dispatch_now(d) - hq->missing_since_ns >= d->opts.grace_ns;
-}
-
-static bool is_too_old(const struct kap_dispatch *d, const struct delivery *del)
-{
-    return d->opts.give_up_after_ns > 0 && dispatch_now(d) - del->arrived_ns >= d->opts.give_up_after_ns;
+    if (verdict == KAP_UNSURE)
+        verdict = ++q->unsure_attempts < UNSURE_ATTEMPTS ? KAP_RETRY : KAP_GIVE_UP;
+    const int64_t now_ns = dispatch_now(d), missing_since_ns = q->handler_queue->missing_since_ns;
+    const bool is_gone = missing_since_ns && now_ns - missing_since_ns >= d->opts.grace_ns;
+    const bool is_too_old = d->opts.give_up_after_ns > 0 && now_ns - q->first->arrived_ns >= d->opts.give_up_after_ns;
+    return verdict == KAP_RETRY && (is_gone || is_too_old) ? KAP_GIVE_UP : verdict;
 }
 
 /* Returns whether another member tries a delivery that was refused here. A program that has failed may have had its
@@ -261,15 +276,56 @@ static uint64_t read_thread(const struct job *j, enum kap_verdict verdict)
     return j->handler->type->read_thread(kap_buf_str(&j->http->body));
 }
 
+/* Returns the outcome of an attempt for which the handler has returned `result`. */
+static struct kap_dispatch_outcome make_outcome(const struct kap_dispatch *d, const struct job *j,
+                                                const struct attempt *a, enum kap_verdict result, const char *error,
+                                                bool has_response)
+{
+    struct id_queue *q = a->queue;
+    const bool is_passed_on = result == KAP_GIVE_UP && may_pass_on(j, q->first);
+    const enum kap_verdict verdict = is_passed_on ? KAP_RETRY : resolve_verdict(d, q, result);
+    return (struct kap_dispatch_outcome){
+        .ev = a->ev,
+        .handler = kap_str(q->handler_queue->handler),
+        .verdict = verdict,
+        .error = verdict == KAP_SENT ? NULL : error,
+        .attempts = q->attempts + q->first->earlier_failures,
+        .arrived_ns = dispatch_to_wall(d, q->first->arrived_ns),
+        .is_late = may_be_late(d, j),
+        .possible_levels = verdict == KAP_SENT ? 0 : find_possible_levels(j, a->ev),
+        .is_unreached = verdict == KAP_RETRY && result == KAP_RETRY && !has_response &&
+                        dispatch_now(d) - j->began_ns >= KAP_FRESH_NS,
+        .is_passed_on = is_passed_on,
+        .is_dropped = a->state != KAP_PAGE_DUE && a->state != KAP_PAGE_NEEDLESS,
+    };
+}
+
+/* Ends and frees a job that has sent nothing. A cancelled delivery is removed, and any others become ready again. */
+static void abort_job(struct kap_dispatch *d, struct job *j)
+{
+    kap_burst_note_unsent(&j->send_queue->burst, j->former_pause, j->began_ns);
+    for (size_t i = 0; i < j->n; i++) {
+        struct id_queue *q = j->attempts[i].queue;
+        end_attempt(q);
+        q->attempts--;
+        if (j->is_cancelled)
+            end_delivery(d, q);
+        else
+            dispatch_make_ready(d, q);
+    }
+    dispatch_start_jobs(d, j->send_queue);
+    dispatch_free_job(j);
+}
+
 void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
                          bool has_response)
 {
     struct send_queue *sq = j->send_queue;
-    if (j->attempts[0].queue->is_cancelled) {
-        dispatch_abort_job(d, j);
+    if (j->is_cancelled || (j->is_send_denied && !j->cleared_ns)) {
+        abort_job(d, j);
         return;
     }
-    struct kap_dispatch_outcome *outcomes = kap_alloc(j->n * sizeof *outcomes);
+    KAP_AUTO_FREE struct kap_dispatch_outcome *outcomes = kap_alloc(j->n * sizeof *outcomes);
     const uint64_t thread = read_thread(j, verdicts[0]);
     if (verdicts[0] == KAP_RETRY)
         kap_burst_note_unsent(&sq->burst, j->former_pause, j->began_ns);
@@ -277,30 +333,9 @@ void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_v
     for (size_t i = 0; i < j->n; i++) {
         if (i + 1 < j->n)
             kap_prefetch_for_write(j->attempts[i + 1].queue);
-        const struct handler_queue *hq = j->attempts[i].queue->handler_queue;
-        const enum kap_verdict resolved = resolve_unsure(j->attempts[i].queue, verdicts[i]);
-        const bool gives_up = resolved == KAP_RETRY &&
-                              (is_handler_gone(d, hq) || is_too_old(d, j->attempts[i].queue->first));
-        const bool is_passed_on = verdicts[i] == KAP_GIVE_UP && may_pass_on(j, j->attempts[i].queue->first);
-        const enum kap_verdict verdict = gives_up ? KAP_GIVE_UP : is_passed_on ? KAP_RETRY : resolved;
-        finish_attempt(d, &j->attempts[i], verdict, is_passed_on, j->http ? j->http->pause_ns : 0, error, has_response);
-        if (verdict == KAP_RETRY && !is_passed_on && j->http && j->http->status == 429)
-            dispatch_note_rate_limit(d, j->attempts[i].queue, j->handler);
-        outcomes[i] = (struct kap_dispatch_outcome){
-            .ev = j->attempts[i].ev,
-            .handler = kap_str(hq->handler),
-            .verdict = verdict,
-            .error = verdict == KAP_SENT ? NULL : error,
-            .attempts = j->attempts[i].number,
-            .thread = thread,
-            .arrived_ns = dispatch_to_wall(d, j->attempts[i].arrived_ns),
-            .is_late = may_be_late(d, j),
-            .possible_levels = verdict == KAP_SENT ? 0 : find_possible_levels(j, j->attempts[i].ev),
-            .is_passed_on = is_passed_on
-        };
-        outcomes[i].is_dropped = !dispatch_is_due(j) && j->attempts[i].state != KAP_PAGE_NEEDLESS;
-        outcomes[i].is_unreached = verdict == KAP_RETRY && verdicts[i] == KAP_RETRY && !has_response &&
-                                   dispatch_now(d) - j->began_ns >= KAP_FRESH_NS;
+        outcomes[i] = make_outcome(d, j, &j->attempts[i], verdicts[i], error, has_response);
+        outcomes[i].thread = thread;
+        finish_attempt(d, j, &j->attempts[i], &outcomes[i], has_response);
     }
     if (j->http && j->http->out.call_ns && verdicts[0] == KAP_SENT)
         sq->call_ends_ns = dispatch_now(d) + j->http->out.call_ns;
@@ -310,7 +345,6 @@ void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_v
     if (d->opts.on_attempt && dispatch_is_due(j))
         report_attempt(d, j, outcomes);
     d->opts.done(d->opts.ctx, outcomes, j->n);
-    kap_free(outcomes);
     dispatch_free_job(j);
     kap_lock(&d->lock);
 }

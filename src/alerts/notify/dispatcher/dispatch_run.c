@@ -13,10 +13,8 @@
 #include "base/threads/thread.h"
 #include "base/time/duration.h"
 
-#include <errno.h>
 #include <stdatomic.h>
 
-enum { IDLE_S = 30 };  /* An idle thread of the pool ends after this many seconds. */
 enum { FATAL_S = 30 }; /* The watchdog ends the process if the HTTP thread makes no progress for this many seconds. */
 /* An obsolete request that TCP has not acknowledged for this long after it was sent may be aborted. */
 #define UNACKNOWLEDGED_NS KAP_S
@@ -51,7 +49,7 @@ static void set_env(const struct kap_dispatch *d, struct job *j, struct kap_hand
     env->links.handler = j->handler->id;
     env->receiver = j->handler->rules.receiver ? kap_sym_str(j->handler->rules.receiver) : KAP_STR("");
     env->links.is_summary = j->n > 1;
-    env->is_stopping = &d->stop_flag;
+    env->is_stopping = &d->is_stopping;
 }
 
 /* Finishes the job with the same verdict for all its attempts, and frees it. */
@@ -62,16 +60,6 @@ static void finish_all(struct kap_dispatch *d, struct job *j, enum kap_verdict v
     kap_lock(&d->lock);
     dispatch_finish_job(d, j, verdicts, error, has_response);
     kap_unlock(&d->lock);
-}
-
-/* Fails a job whose handler does not exist. It is retried, because the handler may still be defined. */
-static void fail_missing_handler(struct kap_dispatch *d, struct job *j)
-{
-    kap_lock(&d->lock);
-    const struct handler_queue *hq = j->attempts[0].queue->handler_queue;
-    KAP_AUTO_FREE char *text = kap_asprintf("handler \"%s\" of topic \"%s\" does not exist", hq->handler, hq->topic);
-    kap_unlock(&d->lock);
-    finish_all(d, j, KAP_RETRY, text, false);
 }
 
 /* Returns the event of attempt `i` with the handler's `title` and `text` applied. The caller owns the reference. */
@@ -130,7 +118,6 @@ static struct kap_event *make_event_to_send(const struct job *j, struct kap_hand
  * crashed twice is quarantined, which means that it is not tried again (base/daemon/quarantine.h). */
 struct crash_context {
     struct kap_work handler, delivery;
-    bool has_delivery; /* False for a job with several events, whose crash is attributed to the handler alone. */
 };
 
 static void begin_crash_context(struct crash_context *c, const struct job *j)
@@ -138,9 +125,8 @@ static void begin_crash_context(struct crash_context *c, const struct job *j)
     const struct kap_event *ev = j->attempts[0].ev;
     c->handler = (struct kap_work){ KAP_WORK_HANDLER, { ev->topic, j->handler->id } };
     c->delivery = (struct kap_work){ KAP_WORK_DELIVERY, { ev->topic, j->handler->id, ev->id }, (uint64_t)ev->time_ns };
-    c->has_delivery = j->n == 1;
     kap_work_begin(&c->handler);
-    if (c->has_delivery)
+    if (j->n == 1) /* The crash of a job with several events is attributed to the handler alone. */
         kap_work_begin(&c->delivery);
 }
 
@@ -152,9 +138,10 @@ static void end_crash_context(const struct crash_context *c)
 /* Returns whether the delivery or its handler is quarantined, and sets the verdict for that case. The events of a
  * quarantined handler are retried, so they stay pending. A quarantined delivery is given up, so that it does not block
  * later events of its ID. */
-static bool is_quarantined(const struct crash_context *c, enum kap_verdict *ret, struct kap_error *err)
+static bool is_quarantined(const struct crash_context *c, const struct job *j, enum kap_verdict *ret,
+                           struct kap_error *err)
 {
-    if (c->has_delivery && kap_quarantine_check(&c->delivery, err) != KAP_OK) {
+    if (j->n == 1 && kap_quarantine_check(&c->delivery, err) != KAP_OK) {
         *ret = KAP_GIVE_UP;
         return true;
     }
@@ -174,11 +161,10 @@ static void simulate_send(const struct job *j, const struct kap_handler_env *env
         kap_record_content(env, j->attempts[0].ev->message);
 }
 
-/* Runs a job on a thread of the pool, and finishes it. Called with the lock held, which is released during the
- * attempt. */
-static void run_blocking(struct kap_dispatch *d, struct job *j)
+void dispatch_run_blocking(void *job)
 {
-    kap_unlock(&d->lock);
+    struct job *j = job;
+    struct kap_dispatch *d = j->dispatch;
     struct kap_handler_env env;
     struct kap_error err = { 0 };
     const struct kap_handler *h = j->handler;
@@ -186,7 +172,8 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
     KAP_AUTO_FREE enum kap_verdict *verdicts = make_verdicts(j, KAP_RETRY);
     struct crash_context context;
     begin_crash_context(&context, j);
-    if (is_quarantined(&context, &verdicts[0], &err)) {
+    j->is_send_denied = d->is_stopping;
+    if (j->is_send_denied || is_quarantined(&context, j, &verdicts[0], &err)) {
         /* No attempt is made. */
     } else if (kap_is_shadow()) {
         simulate_send(j, &env, verdicts);
@@ -208,35 +195,9 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
     }
     end_crash_context(&context);
     kap_lock(&d->lock);
-    d->finishing_threads++;
     dispatch_release_quota(d, j);
-    if (j->is_send_denied && !j->cleared_ns)
-        dispatch_abort_job(d, j);
-    else
-        dispatch_finish_job(d, j, verdicts, j->is_send_denied && !err.msg[0] ? CUT_OFF_ERROR : err.msg, false);
-    d->finishing_threads--;
-}
-
-void *dispatch_run_pool_thread(void *arg)
-{
-    struct kap_dispatch *d = arg;
-    kap_lock(&d->lock);
-    while (!d->is_stopping) {
-        struct job *j = dispatch_take_job(&d->pool_jobs);
-        if (j) {
-            run_blocking(d, j);
-            continue;
-        }
-        d->idle_threads++;
-        const int rc = kap_cond_wait_for(&d->job_queued, &d->lock, IDLE_S * KAP_S);
-        d->idle_threads--;
-        if (rc == ETIMEDOUT && !d->pool_jobs.first)
-            break;
-    }
-    d->threads--;
-    pthread_cond_broadcast(&d->thread_ended);
+    dispatch_finish_job(d, j, verdicts, j->is_send_denied && !err.msg[0] ? CUT_OFF_ERROR : err.msg, false);
     kap_unlock(&d->lock);
-    return NULL;
 }
 
 /* --- The HTTP thread --- */
@@ -248,36 +209,41 @@ static void keep_handle(struct kap_dispatch *d, struct job *j)
         d->idle_easy = KAP_STEAL(j->http->easy);
 }
 
-bool dispatch_build_request(struct kap_dispatch *d, struct job *j)
+/* Sets the job's request. If there is none, returns the verdict on the job, with the reason of a failure in `err`. */
+static enum kap_verdict make_request(struct kap_dispatch *d, struct job *j, struct kap_error *err)
 {
-    if (!dispatch_is_due(j)) {
-        finish_all(d, j, KAP_SENT, "", false);
-        return false;
-    }
-    if (!j->handler) {
-        fail_missing_handler(d, j);
-        return false;
+    if (!dispatch_is_due(j))
+        return KAP_SENT;
+    if (!j->handler) { /* This is retried, because the handler may still be defined. */
+        const struct handler_queue *hq = j->attempts[0].queue->handler_queue;
+        kap_fail(err, KAP_ENOTFOUND, "handler \"%s\" of topic \"%s\" does not exist", hq->handler, hq->topic);
+        return KAP_RETRY;
     }
     struct kap_handler_env env;
-    struct kap_error err = { 0 };
-    set_env(d, j, &env);
     struct crash_context context;
     enum kap_verdict verdict;
+    set_env(d, j, &env);
     begin_crash_context(&context, j);
-    if (is_quarantined(&context, &verdict, &err)) {
-        end_crash_context(&context);
-        finish_all(d, j, verdict, err.msg, false);
-        return false;
+    if (!is_quarantined(&context, j, &verdict, err)) {
+        KAP_AUTO_ARENA struct kap_arena *arena = j->n > 1 ? kap_arena_new_small() : NULL;
+        struct kap_event *ev = make_event_to_send(j, &env, arena);
+        const enum kap_status status = kap_http_send_new(j->handler->type, j->handler->options, &env, ev, &d->idle_easy,
+                                                         &j->http, err);
+        verdict = status == KAP_ENOTFOUND ? KAP_SENT : KAP_GIVE_UP;
+        kap_event_unref(ev);
     }
-    KAP_AUTO_ARENA struct kap_arena *arena = j->n > 1 ? kap_arena_new_small() : NULL;
-    struct kap_event *ev = make_event_to_send(j, &env, arena);
-    const enum kap_status status = kap_http_send_new(j->handler->type, j->handler->options, &env, ev, &d->idle_easy,
-                                                     &j->http, &err);
-    kap_event_unref(ev);
     end_crash_context(&context);
-    if (status != KAP_OK)
-        finish_all(d, j, status == KAP_ENOTFOUND ? KAP_SENT : KAP_GIVE_UP, err.msg, false);
-    return status == KAP_OK;
+    return verdict;
+}
+
+bool dispatch_build_request(struct kap_dispatch *d, struct job *j)
+{
+    struct kap_error err = { 0 };
+    const enum kap_verdict verdict = make_request(d, j, &err);
+    if (j->http)
+        return true;
+    finish_all(d, j, verdict, err.msg, false);
+    return false;
 }
 
 /* Builds the job's request and starts its transfer. */
@@ -291,10 +257,7 @@ static void start_http_job(struct kap_dispatch *d, struct job *j)
         return;
     }
     curl_easy_setopt(j->http->easy, CURLOPT_PRIVATE, j);
-    j->next_transfer = d->transfers;
-    if (d->transfers)
-        d->transfers->prev_transfer = j;
-    d->transfers = j;
+    TAILQ_INSERT_HEAD(&d->transfers, j, link);
     curl_multi_add_handle(d->multi, j->http->easy);
 }
 
@@ -302,20 +265,7 @@ static void start_http_job(struct kap_dispatch *d, struct job *j)
 static void end_transfer(struct kap_dispatch *d, struct job *j)
 {
     curl_multi_remove_handle(d->multi, j->http->easy);
-    if (j->prev_transfer)
-        j->prev_transfer->next_transfer = j->next_transfer;
-    else
-        d->transfers = j->next_transfer;
-    if (j->next_transfer)
-        j->next_transfer->prev_transfer = j->prev_transfer;
-}
-
-/* Takes the lock, and ends a job that has sent nothing without counting a failure. */
-static void abort_job(struct kap_dispatch *d, struct job *j)
-{
-    kap_lock(&d->lock);
-    dispatch_abort_job(d, j);
-    kap_unlock(&d->lock);
+    TAILQ_REMOVE(&d->transfers, j, link);
 }
 
 /* Aborts the requests that must not arrive any more, because they were cancelled or this member's lease for sending has
@@ -323,8 +273,8 @@ static void abort_job(struct kap_dispatch *d, struct job *j)
  * host has received continues, and so does one that opens an incident which this attempt has closed. */
 static void abort_obsolete_requests(struct kap_dispatch *d)
 {
-    for (struct job *j = d->transfers, *next; j; j = next) {
-        next = j->next_transfer;
+    for (struct job *j = TAILQ_FIRST(&d->transfers), *next; j; j = next) {
+        next = TAILQ_NEXT(j, link);
         kap_lock(&d->lock);
         const bool is_obsolete = dispatch_is_obsolete(d, j);
         kap_unlock(&d->lock);
@@ -338,19 +288,18 @@ static void abort_obsolete_requests(struct kap_dispatch *d)
             continue;
         }
         end_transfer(d, j);
-        if (was_sent)
-            finish_all(d, j, KAP_RETRY, CUT_OFF_ERROR, false);
-        else
-            abort_job(d, j);
+        j->is_send_denied = true;
+        finish_all(d, j, KAP_RETRY, CUT_OFF_ERROR, false);
     }
 }
 
-/* Processes the transfers that libcurl has completed: sends a redirected or amended request again, and finishes the
- * other jobs. */
-static void finish_http_jobs(struct kap_dispatch *d)
+/* Lets libcurl advance the transfers, and processes those that it has completed: sends a redirected or amended request
+ * again, and finishes the other jobs. */
+static void drive_transfers(struct kap_dispatch *d)
 {
-    int nmessages;
+    int nrunning, nmessages;
     const CURLMsg *m;
+    curl_multi_perform(d->multi, &nrunning);
     while ((m = curl_multi_info_read(d->multi, &nmessages))) {
         if (m->msg != CURLMSG_DONE)
             continue;
@@ -364,10 +313,6 @@ static void finish_http_jobs(struct kap_dispatch *d)
             continue;
         }
         end_transfer(d, j);
-        if (j->is_send_denied && !j->cleared_ns) {
-            abort_job(d, j);
-            continue;
-        }
         struct kap_error err = { 0 };
         struct crash_context context;
         begin_crash_context(&context, j);
@@ -376,13 +321,6 @@ static void finish_http_jobs(struct kap_dispatch *d)
         keep_handle(d, j);
         finish_all(d, j, verdict, err.msg, code == CURLE_OK);
     }
-}
-
-static void drive_transfers(struct kap_dispatch *d)
-{
-    int running;
-    curl_multi_perform(d->multi, &running);
-    finish_http_jobs(d);
 }
 
 static void await_endpoints(struct kap_dispatch *d, int pause_ms)
@@ -397,13 +335,8 @@ void *dispatch_run_http_thread(void *arg)
     struct kap_dispatch *d = arg;
     struct kap_watched_thread watched = { .name = "the dispatcher", .fatal_s = FATAL_S };
     kap_watched_begin(&watched);
-    for (bool waited = false;; kap_progress_made()) {
+    for (bool waited = false; !d->is_stopping; kap_progress_made()) {
         kap_lock(&d->lock);
-        if (d->is_stopping) {
-            kap_unlock(&d->lock);
-            kap_watched_end(&watched);
-            return NULL;
-        }
         const int pause_ms = dispatch_run_wakeups(d);
         struct job *j = dispatch_take_job(&d->http_jobs);
         const bool has_obsolete = d->has_cancelled_jobs || dispatch_now(d) > atomic_load(&d->lease_ns);
@@ -419,14 +352,6 @@ void *dispatch_run_http_thread(void *arg)
             await_endpoints(d, pause_ms);
         waited = !j && !waited;
     }
-}
-
-void dispatch_free_transfers(struct kap_dispatch *d)
-{
-    while (d->transfers) {
-        struct job *j = d->transfers;
-        end_transfer(d, j);
-        dispatch_free_job(j);
-    }
-    curl_easy_cleanup(d->idle_easy);
+    kap_watched_end(&watched);
+    return NULL;
 }

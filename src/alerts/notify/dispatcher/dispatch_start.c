@@ -5,7 +5,6 @@
 
 #include "alerts/state/escalation/announcement_event.h"
 #include "base/memory/mem.h"
-#include "base/threads/thread.h"
 #include "base/time/duration.h"
 
 #include <assert.h>
@@ -19,62 +18,25 @@
 #define HEAD_START_NS (250 * KAP_MS)
 #define AWAIT_NS (250 * KAP_MS) /* How long a handler that gets events in order waits for an announced one. */
 #define BATCH_MAX 256           /* Most deliveries in one job, for handlers with `send_many`. */
+/* The default number of concurrent attempts of one handler. */
+enum { HTTP_CONCURRENCY = 8, BLOCKING_CONCURRENCY = 2 };
 
 /* --- Jobs --- */
 
-void dispatch_add_job(struct job_list *js, struct job *j)
-{
-    j->next = NULL;
-    *js->last = j;
-    js->last = &j->next;
-}
-
 struct job *dispatch_take_job(struct job_list *js)
 {
-    struct job *j = js->first;
-    if (!j)
-        return NULL;
-    js->first = j->next;
-    if (!js->first)
-        js->last = &js->first;
+    struct job *j = TAILQ_FIRST(js);
+    if (j)
+        TAILQ_REMOVE(js, j, link);
     return j;
 }
 
-/* Queues a job for the pool, unless its server's quota is used up. Starts another thread if more jobs wait than there
- * are threads about to take one. */
-static void submit_to_pool(struct kap_dispatch *d, struct job *j)
-{
-    if (!dispatch_acquire_quota(d, j))
-        return;
-    dispatch_add_job(&d->pool_jobs, j);
-    const size_t available_threads = d->idle_threads + d->finishing_threads;
-    size_t waiting = 0;
-    for (const struct job *w = d->pool_jobs.first; w && waiting <= available_threads; w = w->next)
-        waiting++;
-    if (waiting <= d->finishing_threads)
-        return; /* A thread that is finishing its job will take this one without a signal. */
-    pthread_t thread;
-    if (waiting > available_threads && d->threads < d->opts.threads &&
-        kap_thread_start(&thread, "handlers", dispatch_run_pool_thread, d) == 0) {
-        d->threads++;
-        pthread_detach(thread);
-    }
-    pthread_cond_signal(&d->job_queued);
-}
-
 /* Returns whether the next delivery of the track should wait for an earlier event that was announced and is not queued
- * yet. */
-static bool awaits_earlier_event(const struct send_queue *sq, const struct track *t)
+ * yet. Only a handler with `send_many` gets the events of all IDs in order. */
+static bool awaits_earlier_event(const struct send_queue *sq, const struct track *t, const struct kap_handler *h)
 {
     const struct id_queue *q = kap_heap_peek(&t->ready);
-    return sq->sends_in_order && t == &sq->first_attempts && q && q->first->order > kap_awaited_first(&sq->awaited);
-}
-
-static struct id_queue *take_ready_queue(struct track *t)
-{
-    struct id_queue *q = kap_heap_pop(&t->ready);
-    q->ready_pos = 0;
-    return q;
+    return h && h->type->send_many && t == &sq->first_attempts && q->first->order > kap_awaited_first(&sq->awaited);
 }
 
 /* Moves up to `max` ready ID queues that can share one message from the track into the job. */
@@ -82,8 +44,9 @@ static void fill_job(struct kap_dispatch *d, struct job *j, struct track *t, siz
 {
     struct id_queue **skipped = NULL;
     size_t nskipped = 0, cap = 0;
-    while (j->n < max && t->ready.n && !awaits_earlier_event(j->send_queue, t)) {
-        struct id_queue *q = take_ready_queue(t);
+    while (j->n < max && t->ready.n && !awaits_earlier_event(j->send_queue, t, j->handler)) {
+        struct id_queue *q = kap_heap_pop(&t->ready);
+        q->ready_pos = 0;
         if (j->n == 0 ||
             (!kap_event_is_announcement(q->first->ev) &&
              dispatch_can_share_job(d, j->attempts[0].queue->handler_queue, j->handler, q->handler_queue))) {
@@ -109,7 +72,7 @@ static struct job *make_job(struct kap_dispatch *d, struct send_queue *sq, struc
                        .began_ns = dispatch_now(d),
                        .needs_new_connection = d->reachability_rule.for_ns > 0 &&
                                                dispatch_now(d) - sq->last_success_ns > RECENT_SUCCESS_NS };
-    if (awaits_earlier_event(sq, t)) { /* The wait for the announced events has timed out. */
+    if (awaits_earlier_event(sq, t, h)) { /* The wait for the announced events has timed out. */
         const struct id_queue *q = kap_heap_peek(&t->ready);
         kap_awaited_skip(&sq->awaited, q->first->order, dispatch_now(d));
     }
@@ -119,36 +82,24 @@ static struct job *make_job(struct kap_dispatch *d, struct send_queue *sq, struc
     return j;
 }
 
-static void begin_attempt(const struct job *j, struct attempt *a)
+static void begin_attempt(struct job *j, struct attempt *a)
 {
     struct id_queue *q = a->queue;
     struct handler_queue *hq = q->handler_queue;
     if (q->failure && !dispatch_is_failure_of(q->failure, q->first)) { /* The failure is that of an earlier event. */
-        dispatch_forget_failure(q);
+        kap_free(KAP_STEAL(q->failure));
         q->unsure_attempts = 0;
     }
-    q->is_running = true;
-    q->is_committed = j->n > 1; /* A delivery that shares its job cannot be cancelled. */
+    q->job = j;
     q->attempts++;
     q->track->running++;
     hq->running++;
     hq->send_queue->running++;
     a->ev = kap_event_ref(q->first->ev);
-    a->number = q->attempts + q->first->earlier_failures;
-    a->arrived_ns = q->first->arrived_ns;
     if (j->handler && !atomic_load(&j->handler->is_retired))
         hq->missing_since_ns = 0;
     else if (hq->missing_since_ns == 0)
         hq->missing_since_ns = j->began_ns;
-}
-
-void dispatch_end_attempt(struct id_queue *q)
-{
-    assert(q->is_running);
-    q->is_running = false;
-    q->track->running--;
-    q->handler_queue->running--;
-    q->handler_queue->send_queue->running--;
 }
 
 /* Hands the job to a thread. One that has no handler or sends nothing goes to the HTTP thread, which reports that. */
@@ -157,9 +108,9 @@ static void start_job(struct kap_dispatch *d, struct job *j)
     for (size_t i = 0; i < j->n; i++)
         begin_attempt(j, &j->attempts[i]);
     if (j->handler && !j->handler->type->build && dispatch_is_due(j)) {
-        submit_to_pool(d, j);
+        dispatch_submit_to_pool(d, j);
     } else {
-        dispatch_add_job(&d->http_jobs, j);
+        TAILQ_INSERT_TAIL(&d->http_jobs, j, link);
         curl_multi_wakeup(d->multi);
     }
 }
@@ -173,7 +124,7 @@ static size_t max_deliveries(const struct track *t, const struct kap_handler *h)
 }
 
 /* Returns the maximum number of deliveries that the handler may have in progress when it starts a job. */
-static size_t get_concurrency(const struct kap_dispatch *d, const struct kap_handler *h)
+static size_t get_concurrency(const struct kap_handler *h)
 {
     if (h && kap_handler_makes_calls(h))
         return 1;
@@ -181,7 +132,7 @@ static size_t get_concurrency(const struct kap_dispatch *d, const struct kap_han
         return h->concurrency;
     if (h && h->type->send_many)
         return 1;
-    return h && !h->type->build ? d->opts.blocking_per_handler : d->opts.http_per_handler;
+    return h && !h->type->build ? BLOCKING_CONCURRENCY : HTTP_CONCURRENCY;
 }
 
 /* Refills the token bucket of the rate limit, and returns when it allows the next attempt. The bucket holds the tokens
@@ -200,19 +151,20 @@ static int64_t check_rate_limit(const struct kap_dispatch *d, struct send_queue 
     return now + (int64_t)KAP_MIN((1 - sq->tokens) / h->rate_limit * (double)KAP_S + 1, (double)KAP_HOUR);
 }
 
-/* Returns the earliest time at which a track may start a job, or INT64_MAX if it has no ready queue or too many
- * attempts in progress. `limit` is the handler's concurrency, of which retries get half. */
-static int64_t get_earliest_start(const struct send_queue *sq, const struct track *t, size_t limit, int64_t now_ns)
+/* Returns the earliest time at which a track may start a job, or INT64_MAX if it has too many attempts in progress.
+ * Retries get half of the handler's concurrency. */
+static int64_t get_earliest_start(const struct send_queue *sq, const struct track *t, const struct kap_handler *h,
+                                  int64_t now_ns)
 {
-    const size_t track_limit = t == &sq->retries ? KAP_MAX(limit / 2, (size_t)1) : limit;
-    if (t->ready.n == 0 || t->running >= (t->failures >= THROTTLE_AFTER_FAILURES ? 1 : track_limit))
+    const size_t limit = get_concurrency(h), track_limit = t == &sq->retries ? KAP_MAX(limit / 2, (size_t)1) : limit;
+    if (sq->running >= limit || t->running >= (t->failures >= THROTTLE_AFTER_FAILURES ? 1 : track_limit))
         return INT64_MAX;
     int64_t at = t->failures >= THROTTLE_AFTER_FAILURES ? t->retry_at_ns : 0;
     const struct id_queue *next = kap_heap_peek(&t->ready);
     const bool has_few_waiting = sq->pending - sq->running <= BACKLOG && !sq->is_rate_limited;
     if (has_few_waiting && t == &sq->first_attempts && (t->running || next->handler_queue->unconfirmed))
         at = KAP_MAX(at, sq->first_attempt_ns + HEAD_START_NS);
-    if (awaits_earlier_event(sq, t))
+    if (awaits_earlier_event(sq, t, h))
         at = KAP_MAX(at, sq->awaited.since_ns + AWAIT_NS);
     return KAP_MAX(at, now_ns);
 }
@@ -271,10 +223,7 @@ static struct plan plan_job(struct kap_dispatch *d, struct send_queue *sq, struc
     if (!p.first)
         return p;
     p.handler = dispatch_find_handler(d, p.first->handler_queue);
-    sq->sends_in_order = p.handler && p.handler->type->send_many;
-    const size_t limit = get_concurrency(d, p.handler);
-    if (sq->running < limit)
-        p.at_ns = get_earliest_start(sq, t, limit, now_ns);
+    p.at_ns = get_earliest_start(sq, t, p.handler, now_ns);
     if (p.at_ns == INT64_MAX)
         return p;
     p.at_ns = KAP_MAX(p.at_ns, sq->retry_after_ns);

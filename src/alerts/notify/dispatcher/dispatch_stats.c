@@ -49,9 +49,9 @@ static void list_queue(const struct kap_dispatch *d, const struct handler_queue 
     }
     for (const struct delivery *del = q->first; del; del = del->next) {
         const bool failed = dispatch_is_failure_of(f, del);
-        i.state = q->is_running && del == q->first ? KAP_DELIVERY_RUNNING
-                  : failed                         ? KAP_DELIVERY_RETRYING
-                                                   : KAP_DELIVERY_WAITING;
+        i.state = q->job && del == q->first ? KAP_DELIVERY_RUNNING
+                  : failed                  ? KAP_DELIVERY_RETRYING
+                                            : KAP_DELIVERY_WAITING;
         i.level = del->ev->level;
         i.time_ns = del->ev->time_ns;
         i.since_ns = dispatch_to_wall(d, del->arrived_ns);
