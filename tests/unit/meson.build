@@ -20,7 +20,6 @@ unit_tests = {
         'action_link',
         'burst',
         'dispatch',
-        'failing_events',
         'group_texts',
         'match_terms',
         'problem_report',

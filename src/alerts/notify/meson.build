@@ -30,6 +30,5 @@ sources += files(
     'dispatcher/dispatch_run.c',
     'dispatcher/dispatch_start.c',
     'dispatcher/dispatch_stats.c',
-    'dispatcher/failing_events.c',
     'dispatcher/http_send.c',
 )

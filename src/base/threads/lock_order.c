@@ -83,7 +83,6 @@ static const char *const order[] = {
     "handlers/smtp_later",
     "handlers/snmptrap",
     "notify/dispatch",
-    "notify/failing",
     "handlers/smtp_token",
     "state/changes:report",
     "console/changes",

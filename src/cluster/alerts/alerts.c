@@ -348,7 +348,6 @@ struct kap_alerts *kap_alerts_new(const struct kap_alerts_options *opts)
 {
     struct kap_alerts *a = KAP_NEW(struct kap_alerts);
     a->opts = *opts;
-    a->failing = kap_failing_new();
     a->is_woken = true;
     a->names = kap_arena_new_small();
     kap_mutex_init(&a->lock, "alerts");
@@ -493,7 +492,6 @@ void kap_alerts_free(struct kap_alerts *a)
     kap_free(a->processed);
     alerts_links_free(a);
     kap_topics_free(a->topics);
-    kap_failing_free(a->failing);
     kap_silences_free(a->silences);
     kap_dead_letters_free(a->dead_letters);
     kap_buf_done(&a->api_url);

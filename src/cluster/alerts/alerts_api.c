@@ -101,7 +101,6 @@ bool kap_alerts_is_store_failing(void *alerts)
 }
 
 struct stuck_call {
-    const struct kap_alerts *a;
     void (*fn)(void *ctx, const struct kap_stuck_handler *s);
     void *ctx;
 };
@@ -110,17 +109,13 @@ struct stuck_call {
 static void report_stuck(void *ctx, const struct kap_dispatch_stats *s)
 {
     const struct stuck_call *call = ctx;
-    const int64_t now_ns = kap_clock_wall(call->a->opts.clock);
-    int64_t since_ns = now_ns;
     /* Between two attempts the dispatcher does not have the event, and another member may have it. So the failing
      * events count too. */
-    const size_t failing = s->failing_ns ? kap_failing_count(call->a->failing, s->topic, s->handler, now_ns, &since_ns)
-                                         : 0;
-    const int64_t for_ns = KAP_MAX(s->stuck_ns, failing ? KAP_MIN(now_ns - since_ns, s->failing_ns) : 0);
+    const int64_t for_ns = KAP_MAX(s->stuck_ns, KAP_MIN(s->oldest_failure_ns, s->failing_ns));
     if (for_ns > 0)
         call->fn(call->ctx, &(struct kap_stuck_handler){ .topic = s->topic,
                                                          .handler = s->handler,
-                                                         .waiting = KAP_MAX(s->pending + s->running, failing),
+                                                         .waiting = KAP_MAX(s->pending + s->running, s->failing),
                                                          .for_ns = for_ns,
                                                          .error = s->error });
 }
@@ -128,7 +123,7 @@ static void report_stuck(void *ctx, const struct kap_dispatch_stats *s)
 void kap_alerts_each_stuck_handler(struct kap_alerts *a, void (*fn)(void *ctx, const struct kap_stuck_handler *s),
                                    void *ctx)
 {
-    kap_dispatch_each_stats(a->dispatch, report_stuck, &(struct stuck_call){ a, fn, ctx });
+    kap_dispatch_each_stats(a->dispatch, report_stuck, &(struct stuck_call){ fn, ctx });
 }
 
 /* --- Statistics --- */

@@ -51,8 +51,6 @@ struct kap_alerts {
     /* Alerts that the history thread is to acknowledge, as they have joined an acknowledged incident. Guarded by
      * `lock`. */
     struct incident_ack *incident_acks;
-    /* The events whose deliveries have failed so far. */
-    struct kap_failing *failing;
     /* Number of events that were muted by a silence, an acknowledgement or an inhibition. */
     uint64_t silenced;
     /* The replicated log, borrowed from its driver. */

@@ -42,8 +42,6 @@ static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outco
         kap_replog_pass_on_refusal(a->replog, (struct kap_replog_key){ o->ev->key[0], o->ev->key[1] }, o->handler);
         return;
     }
-    if (o->verdict == KAP_RETRY)
-        kap_failing_add(a->failing, o->ev, o->handler, kap_clock_wall(a->opts.clock));
     if (o->verdict == KAP_GIVE_UP) {
         kap_dead_letters_delete_outdated(a->dead_letters, a->topics, o->ev, o->handler);
         kap_dead_letters_add(a->dead_letters, o->ev, o->handler, o->error, kap_clock_wall(a->opts.clock));

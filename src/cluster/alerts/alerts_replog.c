@@ -391,7 +391,7 @@ static void on_delivery_ended(void *ctx, const struct kap_replog_event *e, struc
     const enum kap_level level = (enum kap_level)(e->level & 3);
     const struct kap_alerts *a = ctx;
     if (a->dispatch)
-        kap_dispatch_note_ended(a->dispatch, e->topic, handler, e->id);
+        kap_dispatch_note_ended(a->dispatch, e->topic, handler, e->id, false);
     if (a->dispatch && verdict == KAP_DELIVERY_SENT && kap_dead_letters_len(a->dead_letters))
         delete_outdated_letters(ctx, e, handler);
     if (note_group_result(ctx, e, handler, results[verdict], wall_ns))
@@ -472,6 +472,13 @@ static bool cancel_delivery(void *ctx, const struct kap_replog_event *e, struct 
     return a->dispatch && kap_dispatch_cancel(a->dispatch, e->decoded, handler);
 }
 
+static void on_delivery_discarded(void *ctx, const struct kap_replog_event *e, struct kap_str handler)
+{
+    const struct kap_alerts *a = ctx;
+    if (a->dispatch)
+        kap_dispatch_note_ended(a->dispatch, e->topic, handler, e->id, true);
+}
+
 void alerts_update_lease(struct kap_alerts *a)
 {
     const struct kap_replog_lease lease = kap_replog_lease(a->replog);
@@ -497,7 +504,7 @@ void alerts_replog_report_outcome(struct kap_alerts *a, const struct kap_dispatc
                                                     : verdicts[o->verdict]))
         return;
     kap_dispatch_cancel(a->dispatch, o->ev, o->handler);
-    kap_failing_end(a->failing, o->ev->key, o->handler);
+    kap_dispatch_note_ended(a->dispatch, o->ev->topic, o->handler, o->ev->id, true);
     if (o->verdict != KAP_SENT || o->is_dropped)
         return;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
@@ -514,9 +521,6 @@ static void store_change(void *ctx, const struct kap_replog_store *op)
     const struct kap_alert_key key = { op->key.hi, op->key.lo };
     if (!a->db)
         return; /* The server is shutting down. */
-    if (op->kind == KAP_REPLOG_STORE_DONE || op->kind == KAP_REPLOG_STORE_DROP)
-        kap_failing_end(a->failing, (const uint64_t[]){ op->key.hi, op->key.lo },
-                        op->kind == KAP_REPLOG_STORE_DONE ? op->handler : KAP_STR(""));
     switch (op->kind) {
     case KAP_REPLOG_STORE_EVENT:
         kap_alert_db_put_event(a->db, key, op->meta, op->blob, op->handlers, op->nhandlers, NULL, NULL, 0);
@@ -627,6 +631,7 @@ void alerts_replog_new(struct kap_alerts *a)
                                       .state_merge = merge_row,
                                       .state_compare = compare_rows,
                                       .delivery_ended = on_delivery_ended,
+                                      .delivery_discarded = on_delivery_discarded,
                                       .commands_executed = alerts_on_executed,
                                       .each_collected = each_collected,
                                       .receive_collected = take_collected,

@@ -259,8 +259,10 @@ bool kap_dead_letters_outcome(struct kap_dead_letters *d, const struct kap_event
         delete_letter(d, l);
         return true;
     }
-    if (verdict == KAP_RETRY)
+    if (verdict == KAP_RETRY) {
         kap_dispatch_cancel(d->dispatch, ev, handler);
+        kap_dispatch_note_ended(d->dispatch, ev->topic, handler, ev->id, true);
+    }
     kap_free(l->error);
     l->error = kap_strdup(error);
     kap_event_unref(l->replaying);

@@ -210,6 +210,9 @@ void pending_free(struct kap_replog *replog, struct pending_event *e)
 void pending_drop(struct kap_replog *replog, struct pending_event *e)
 {
     const struct kap_replog_store op = { .kind = KAP_REPLOG_STORE_DROP, .key = e->ev.key, .is_marked = true };
+    for (size_t i = 0; i < e->ndeliveries && replog->io.delivery_discarded; i++)
+        if (e->deliveries[i].state != DELIVERY_DONE)
+            replog->io.delivery_discarded(replog->io.ctx, &e->ev, kap_str(e->deliveries[i].handler));
     if (e->is_stored)
         replog->io.store(replog->io.ctx, &op);
     pending_free(replog, e);

@@ -258,6 +258,8 @@ struct kap_replog_io {
      * NULL. */
     void (*delivery_ended)(void *ctx, const struct kap_replog_event *ev, struct kap_str handler,
                            enum kap_delivery_verdict verdict, int64_t wall_ns);
+    /* Is called when this member discards a delivery that has not ended, as at a join. May be NULL. */
+    void (*delivery_discarded)(void *ctx, const struct kap_replog_event *ev, struct kap_str handler);
     /* Returns which undelivered events of an alert the handler still gets. If the callback is NULL, it gets all. */
     enum kap_delivery_keeps (*keep_policy)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler);
     /* Returns whether the event has to wait for a pause between the handler's messages, and the later event `next` of

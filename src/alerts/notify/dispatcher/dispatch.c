@@ -484,6 +484,8 @@ static bool cancel_delivery(struct kap_dispatch *d, struct id_queue *q, const st
     /* An attempt can no longer be cancelled once its event is being sent, or if it shares its job with other events. */
     if (!*at || (j && (j->cleared_ns || j->n > 1 || j->is_cancelled)))
         return false;
+    if (q->failure)
+        d->has_cancelled_failures = true;
     if (j) {
         j->is_cancelled = d->has_cancelled_jobs = true;
         curl_multi_wakeup(d->multi);
@@ -493,8 +495,6 @@ static bool cancel_delivery(struct kap_dispatch *d, struct id_queue *q, const st
         q->attempts = 0; /* The failure is kept, as the event may be queued again. */
         dispatch_clear_wakeup(d, &q->wakeup);
     }
-    if (q->failure)
-        d->has_cancelled_failures = true;
     dispatch_remove_delivery(d, q, at);
     dispatch_start_jobs(d, sq);
     return true;
@@ -521,14 +521,17 @@ bool kap_dispatch_is_paused(struct kap_dispatch *d, struct kap_str topic, struct
     return is_paused;
 }
 
-void kap_dispatch_note_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id)
+void kap_dispatch_note_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id,
+                             bool may_return)
 {
     if (!atomic_load_explicit(&d->has_cancelled_failures, memory_order_relaxed))
         return;
     kap_lock(&d->lock);
     const struct handler_queue *hq = find_handler_queue(d, topic, handler);
     struct id_queue *q = hq ? kap_map_get(hq->queues, id) : NULL;
-    if (q && !q->first)
+    if (q && q->failure)
+        q->failure->expires_ns = 0;
+    if (q && !q->first && !(may_return && q->unsure_attempts))
         free_id_queue(d, q, id);
     kap_unlock(&d->lock);
 }

@@ -168,9 +168,11 @@ bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, str
 /* Returns whether a delivery for this event ID has to wait for the pause after a combined message (burst.h). That is
  * never so for a contact, whose pages have deadlines. */
 bool kap_dispatch_is_paused(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id);
-/* Reports that the delivery for this event ID has ended, on whichever member. kap_dispatch_each() then stops listing
- * the last failure of a delivery that was cancelled here. */
-void kap_dispatch_note_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id);
+/* Reports that the delivery for this event ID has ended, on whichever member, or that the caller has discarded it. Its
+ * failure is then no longer listed or counted. With `may_return` the same event may be queued again, so its attempts
+ * that may have arrived still count against their limit. */
+void kap_dispatch_note_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id,
+                             bool may_return);
 
 enum kap_delivery_state {
     KAP_DELIVERY_WAITING,  /* No attempt was made yet. */
@@ -216,6 +218,10 @@ struct kap_dispatch_stats {
     int64_t stuck_ns;
     /* How long all attempts have failed. 0 if the latest one succeeded. */
     int64_t failing_ns;
+    /* Deliveries that have failed here recently and have not ended, even if another member has them now, and the time
+     * since the first of their failures. Both are 0 if `failing_ns` is. */
+    size_t failing;
+    int64_t oldest_failure_ns;
     /* Error of the latest failed attempt, or "". */
     const char *error;
 };

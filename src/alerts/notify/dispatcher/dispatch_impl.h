@@ -83,17 +83,18 @@ struct delivery {
     int64_t arrived_ns;
 };
 
-/* The latest failed attempt at an event that will be retried, for the list of pending deliveries. It is kept in the ID
- * queue and not in the delivery, because the caller may cancel the delivery and queue it again between attempts. */
+/* The failed attempts at an event that will be retried, for the list of pending deliveries and the statistics. They are
+ * kept in the ID queue and not in the delivery, because between two attempts the caller may cancel the delivery, and
+ * another member may make the next one. */
 struct failure {
     /* The event's level, the time of its data and the time of its arrival. Together they identify the event. */
     enum kap_level level;
     int64_t time_ns, arrived_ns;
-    /* When the attempt failed. */
-    int64_t at_ns;
+    /* When the first attempt failed, and when the failure no longer counts unless another one fails. */
+    int64_t since_ns, expires_ns;
     /* Number of failed attempts at the event so far. */
     unsigned failed;
-    char error[];
+    char error[]; /* The reason of the latest failure. */
 };
 
 /* The deliveries of one event ID to one handler, oldest first. Only the first one is attempted. The queue exists as
@@ -267,8 +268,8 @@ struct kap_dispatch {
     kap_mutex lock;
     /* kap_dispatch_stop() was called. No further job starts. Running handlers read it without the lock. */
     atomic_bool is_stopping;
-    /* Set for good once a delivery is cancelled after a failed attempt. Until then kap_dispatch_note_ended() has
-     * nothing to do, and takes no lock. */
+    /* Set for good once a delivery is cancelled after a failed attempt. Until then no failure outlasts its delivery, so
+     * kap_dispatch_note_ended() takes no lock. */
     atomic_bool has_cancelled_failures;
     /* End of the lease. No event is sent after this time. */
     _Atomic int64_t lease_ns;

@@ -18,6 +18,9 @@
 /* The longest pause between two attempts at a call or an SMS. With a longer one, the person on call would be the last
  * to be called when the provider works again, because their call has failed most often. */
 #define PHONE_PAUSE_NS (2 * KAP_S)
+/* How long a failure counts. This is much longer than any pause between retries, so by then another member must have
+ * taken over the event. */
+#define FAILURE_TTL_NS (3 * KAP_MINUTE)
 #define UNSURE_ATTEMPTS 5 /* An event is given up after this many attempts that may have arrived (KAP_UNSURE). */
 /* Pause after the first such attempt. Each further pause is four times as long. */
 #define UNSURE_PAUSE_NS (4 * KAP_S)
@@ -33,17 +36,19 @@ static int64_t compute_backoff(struct kap_dispatch *d, unsigned failures)
     return pause / 2 + (int64_t)kap_random_below(&d->random, (uint64_t)pause / 2 + 1);
 }
 
-/* Records the failed attempt at the queue's first delivery, for the list of pending deliveries. */
+/* Records the failed attempt at the queue's first delivery. */
 static void note_failure(const struct kap_dispatch *d, struct id_queue *q, const char *error)
 {
     const size_t size = strlen(error) + 1;
     const struct delivery *del = q->first;
+    const int64_t since_ns = dispatch_is_failure_of(q->failure, del) ? q->failure->since_ns : dispatch_now(d);
     kap_free(q->failure);
     q->failure = kap_alloc(sizeof *q->failure + size);
     *q->failure = (struct failure){ .level = del->ev->level,
                                     .time_ns = del->ev->time_ns,
                                     .arrived_ns = del->arrived_ns,
-                                    .at_ns = dispatch_now(d),
+                                    .since_ns = since_ns,
+                                    .expires_ns = dispatch_now(d) + FAILURE_TTL_NS,
                                     .failed = q->attempts + del->earlier_failures };
     memcpy(q->failure->error, error, size);
 }

@@ -4,13 +4,8 @@
 #include "alerts/notify/dispatcher/dispatch_impl.h"
 
 #include "base/memory/mem.h"
-#include "base/time/duration.h"
 
 /* --- Pending deliveries --- */
-
-/* How long the failure of a cancelled delivery is listed. This is much longer than any pause between retries, so by
- * then another member must have taken over the event. */
-#define TAKEN_OVER_NS (2 * KAP_MINUTE)
 
 /* State of a call of kap_dispatch_each(). */
 struct listing {
@@ -38,7 +33,7 @@ static void list_queue(const struct kap_dispatch *d, const struct handler_queue 
     struct kap_delivery_info i = {
         .topic = kap_str(hq->topic), .handler = kap_str(hq->handler), .event = event, .kind = ls->kind
     };
-    if (f && !(q->first && dispatch_is_failure_of(f, q->first)) && dispatch_now(d) - f->at_ns < TAKEN_OVER_NS) {
+    if (f && !(q->first && dispatch_is_failure_of(f, q->first)) && dispatch_now(d) < f->expires_ns) {
         i.state = KAP_DELIVERY_RETRYING;
         i.level = f->level;
         i.time_ns = f->time_ns;
@@ -90,6 +85,18 @@ static int compare_handler_queues(const void *a, const void *b)
     return by_topic ? by_topic : strcmp(x->handler, y->handler);
 }
 
+static void count_failures(const struct handler_queue *hq, int64_t now_ns, struct kap_dispatch_stats *s)
+{
+    void *queue;
+    for (size_t i = 0; s->failing_ns && kap_map_next(hq->queues, &i, NULL, &queue);) {
+        const struct failure *f = ((const struct id_queue *)queue)->failure;
+        if (f && now_ns < f->expires_ns) {
+            s->failing++;
+            s->oldest_failure_ns = KAP_MAX(s->oldest_failure_ns, now_ns - f->since_ns);
+        }
+    }
+}
+
 void kap_dispatch_each_stats(struct kap_dispatch *d, void (*fn)(void *ctx, const struct kap_dispatch_stats *s),
                              void *ctx)
 {
@@ -104,7 +111,7 @@ void kap_dispatch_each_stats(struct kap_dispatch *d, void (*fn)(void *ctx, const
     for (i = 0; i < n; i++) {
         const struct handler_queue *hq = sorted[i];
         const int64_t stuck_since_ns = KAP_MAX(hq->pending_since_ns, hq->send_queue->progress_ns);
-        const struct kap_dispatch_stats s = {
+        struct kap_dispatch_stats s = {
             .topic = kap_str(hq->topic),
             .handler = kap_str(hq->handler),
             .pending = hq->pending - hq->running,
@@ -118,6 +125,7 @@ void kap_dispatch_each_stats(struct kap_dispatch *d, void (*fn)(void *ctx, const
             .failing_ns = hq->failing_since_ns ? now_ns - hq->failing_since_ns : 0,
             .error = hq->error,
         };
+        count_failures(hq, now_ns, &s);
         fn(ctx, &s);
     }
     kap_unlock(&d->lock);

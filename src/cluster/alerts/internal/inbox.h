@@ -7,7 +7,6 @@
 #define KAP_CLUSTER_ALERTS_INTERNAL_INBOX_H
 
 #include "cluster/alerts/alerts.h"
-#include "alerts/notify/dispatcher/failing_events.h"
 
 /* A list of events that are linked by their `next`. It holds a reference to each. */
 struct events {

@@ -463,14 +463,61 @@ TEST(pending_deliveries_are_listed)
     kap_buf_reset(&out);
     assert_int_equal(kap_dispatch_each(r.d, 2, add_delivery, &out), 3);
     assert_memory_equal(out.p, all, out.n);
-    kap_dispatch_note_ended(r.d, KAP_STR("t"), KAP_STR("h"), KAP_STR("bad"));
-    kap_dispatch_note_ended(r.d, KAP_STR("t"), KAP_STR("h"), KAP_STR("slow"));
+    kap_dispatch_note_ended(r.d, KAP_STR("t"), KAP_STR("h"), KAP_STR("bad"), false);
+    kap_dispatch_note_ended(r.d, KAP_STR("t"), KAP_STR("h"), KAP_STR("slow"), false);
     kap_buf_reset(&out);
     assert_int_equal(kap_dispatch_each(r.d, 10, add_delivery, &out), 2);
     assert_string_equal(out.p, "slow running 0\nslow waiting 0\n");
     kap_event_unref(bad);
     rig_close(&r);
     sink_close(s);
+}
+
+static void copy_stats(void *ret, const struct kap_dispatch_stats *s)
+{
+    if (kap_str_is(s->handler, "h"))
+        *(struct kap_dispatch_stats *)ret = *s;
+}
+
+static void assert_failing(struct rig *r, size_t n, int64_t oldest_ns)
+{
+    struct kap_dispatch_stats stats = { 0 };
+    kap_dispatch_each_stats(r->d, copy_stats, &stats);
+    assert_int_equal(stats.failing, n);
+    assert_int_equal(stats.oldest_failure_ns, oldest_ns);
+}
+
+/* Lets one attempt fail, and takes the delivery back as if another member were to make the next one. */
+static void fail_once(struct rig *r, struct kap_event *ev, const char *handler)
+{
+    const int before = r->retried;
+    const struct kap_dispatch_delivery v = { .ev = ev, .handler = kap_str(handler), .arrived_ns = KAP_HOUR };
+    kap_dispatch_send_all(r->d, &v, 1, NULL, 0);
+    assert_true(wait_for(&r->retried, before + 1));
+    assert_true(kap_dispatch_cancel(r->d, ev, v.handler));
+}
+
+TEST(failing_deliveries_are_counted_until_they_end)
+{
+    struct rig r;
+    rig_open_still(&r, false);
+    struct kap_event *a = sample_event("t", "a", KAP_LEVEL_CRITICAL), *b = sample_event("t", "b", KAP_LEVEL_CRITICAL);
+    fail_once(&r, a, "h"); /* The handlers are not defined, so each attempt fails. */
+    fail_once(&r, a, "other");
+    still_ns += 4 * KAP_S;
+    fail_once(&r, b, "h");
+    still_ns += 11 * KAP_S;
+    fail_once(&r, a, "h");
+    assert_failing(&r, 2, 15 * KAP_S);
+    kap_dispatch_note_ended(r.d, a->topic, KAP_STR("other"), a->id, false);
+    assert_failing(&r, 2, 15 * KAP_S);
+    kap_dispatch_note_ended(r.d, a->topic, KAP_STR("h"), a->id, true);
+    assert_failing(&r, 1, 11 * KAP_S);
+    still_ns += 10 * KAP_MINUTE; /* The other failure expires without a further one. */
+    assert_failing(&r, 0, 0);
+    kap_event_unref(a);
+    kap_event_unref(b);
+    rig_close(&r);
 }
 
 TEST(old_events_are_given_up)
