@@ -606,12 +606,9 @@ static bool run_next_job(struct server *s)
     s->message.person = j->http->out.body.p[strlen("To=%2B1202555011")] - '0';
     s->message.is_call = kap_str_has_suffix(j->http->out.url, KAP_STR("Calls.json"));
     j->http->status = s->options.on_request(s->options.ctx, &s->message);
-    KAP_AUTO_FREE enum kap_verdict *verdicts = KAP_ARRAY(enum kap_verdict, j->n);
     for (size_t i = 0; i < j->n; i++)
-        verdicts[i] = j->http->status == 201 ? KAP_SENT : j->http->status == 401 ? KAP_GIVE_UP : KAP_RETRY;
-    kap_lock(&d->lock);
-    dispatch_finish_job(d, j, verdicts, "Twilio has failed", true);
-    kap_unlock(&d->lock);
+        j->attempts[i].verdict = j->http->status == 201 ? KAP_SENT : j->http->status == 401 ? KAP_GIVE_UP : KAP_RETRY;
+    dispatch_finish_job(d, j, "Twilio has failed", true);
     return true;
 }
 

@@ -6,7 +6,6 @@
 #include "alerts/notify/dispatcher/dispatch_impl.h"
 
 #include "alerts/state/escalation/announcement_event.h"
-#include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/network/http.h"
 #include "base/threads/thread.h"
@@ -65,18 +64,14 @@ void dispatch_set_wakeup(struct kap_dispatch *d, struct wakeup *w, int64_t at_ns
 
 /* --- Handler queues and ID queues --- */
 
-static int compare_by_urgency(const struct id_queue *a, const struct id_queue *b)
-{
-    return (int)b->urgency - (int)a->urgency;
-}
-
 /* Orders the ID queues of first attempts by their first deliveries. At equal urgency, alerts that are sent alone
  * come first. */
 static int compare_by_order(const void *a, const void *b)
 {
-    const struct delivery *x = ((const struct id_queue *)a)->first, *y = ((const struct id_queue *)b)->first;
-    if (compare_by_urgency(a, b))
-        return compare_by_urgency(a, b);
+    const struct id_queue *p = a, *q = b;
+    const struct delivery *x = p->first, *y = q->first;
+    if (p->urgency != q->urgency)
+        return p->urgency > q->urgency ? -1 : 1;
     if (x->is_sent_alone != y->is_sent_alone)
         return x->is_sent_alone ? -1 : 1;
     if (x->order != y->order)
@@ -88,10 +83,10 @@ static int compare_by_order(const void *a, const void *b)
  * turn. */
 static int compare_by_readiness(const void *a, const void *b)
 {
-    const uint64_t x = ((const struct id_queue *)a)->ready_seq, y = ((const struct id_queue *)b)->ready_seq;
-    if (compare_by_urgency(a, b))
-        return compare_by_urgency(a, b);
-    return x < y ? -1 : x > y;
+    const struct id_queue *p = a, *q = b;
+    if (p->urgency != q->urgency)
+        return p->urgency > q->urgency ? -1 : 1;
+    return p->ready_seq < q->ready_seq ? -1 : p->ready_seq > q->ready_seq;
 }
 
 static void on_ready_queue_moved(void *item, size_t index)
@@ -146,8 +141,8 @@ static struct handler_queue *ensure_handler_queue(struct kap_dispatch *d, struct
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     add_handler_key(&key, topic, handler);
     hq = d->last_found = KAP_NEW(struct handler_queue);
-    hq->topic = kap_strndup(topic.p, topic.n);
-    hq->handler = kap_strndup(handler.p, handler.n);
+    hq->topic = kap_strndup(key.p, key.n);
+    hq->handler = hq->topic + topic.n + 1;
     hq->queues = kap_map_new();
     hq->send_queue = &hq->own_send_queue;
     dispatch_init_send_queue(hq->send_queue);
@@ -251,7 +246,6 @@ static void free_handler_queue(struct kap_dispatch *d, struct handler_queue *hq)
     release_send_queue(d, &hq->own_send_queue);
     kap_map_free(hq->queues);
     kap_free(hq->topic);
-    kap_free(hq->handler);
     kap_free(hq);
 }
 
@@ -396,13 +390,11 @@ void kap_dispatch_free(struct kap_dispatch *d)
 
 void kap_dispatch_forget(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler)
 {
-    KAP_AUTO_BUF struct kap_buf key = { 0 };
-    add_handler_key(&key, topic, handler);
     kap_lock(&d->lock);
-    struct handler_queue *hq = kap_map_get(d->handler_queues, kap_buf_str(&key));
+    struct handler_queue *hq = find_handler_queue(d, topic, handler);
     if (hq && hq->pending == 0 && hq->unconfirmed == 0) {
         d->last_found = NULL;
-        kap_map_del(d->handler_queues, kap_buf_str(&key));
+        kap_map_del(d->handler_queues, kap_strn(hq->topic, topic.n + 1 + handler.n));
         free_handler_queue(d, hq);
     }
     kap_unlock(&d->lock);

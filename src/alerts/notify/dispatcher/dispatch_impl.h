@@ -46,11 +46,6 @@
 #define THROTTLE_AFTER_FAILURES 5
 #define POOL_THREADS 512 /* The most threads for handlers that block. */
 
-struct handler_queue;
-struct id_queue;
-struct send_queue;
-struct track;
-
 /* A timer in the heap kap_dispatch.wakeups. When it is due, the HTTP thread starts the jobs that its send queue may
  * start. */
 struct wakeup {
@@ -186,8 +181,8 @@ struct send_queue {
 
 /* All deliveries of one handler of one topic, with their statistics. */
 struct handler_queue {
-    /* The names of the topic and the handler. The handler itself is looked up for each job, because it may be
-     * redefined. */
+    /* The names of the topic and the handler, in one allocation that is the key in kap_dispatch.handler_queues. The
+     * handler itself is looked up for each job, because it may be redefined. */
     char *topic, *handler;
     /* Maps an event ID to its struct id_queue. */
     struct kap_map *queues;
@@ -222,6 +217,7 @@ struct attempt {
     struct id_queue *queue;    /* The attempt is at this queue's first delivery, which stays queued meanwhile. */
     struct kap_event *ev;      /* The attempt holds its own reference to the event. */
     enum kap_page_state state; /* Either all attempts of a job are due, or none is and the job sends nothing. */
+    enum kap_verdict verdict;  /* What the handler has returned. */
 };
 
 /* One request or message to an endpoint, which carries the attempts at one or more deliveries of a handler. */
@@ -361,12 +357,11 @@ void dispatch_init_send_queue(struct send_queue *sq);
 struct kap_handler *dispatch_find_handler(const struct kap_dispatch *d, const struct handler_queue *hq);
 
 /* --- Results (dispatch_retry.c) --- */
-/* Ends a job: removes its deliveries or schedules their retries, starts further jobs, reports the outcomes to the
- * callbacks, and frees `j`. `verdicts` has one element for each attempt. `has_response` says that an HTTP endpoint
- * responded, with whatever status. The lock is released during the callbacks. A job that was cancelled, or was denied
- * before it sent anything, counts as neither an attempt nor a failure, and has no outcomes. */
-void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
-                         bool has_response);
+/* Ends a job according to the verdicts of its attempts: removes its deliveries or schedules their retries, starts
+ * further jobs, reports the outcomes to the callbacks, and frees `j`. `has_response` says that an HTTP endpoint
+ * responded, with whatever status. A job that was cancelled, or was denied before it sent anything, counts as neither
+ * an attempt nor a failure, and has no outcomes. Call it without the lock. */
+void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const char *error, bool has_response);
 
 /* --- Shared send queues (dispatch_pages.c) --- */
 /* Returns the send queue for the present definition of the handler, and creates it if necessary. */

@@ -274,21 +274,19 @@ static unsigned find_possible_levels(const struct job *j, const struct kap_event
 }
 
 /* Returns the thread of the message that a chat has accepted, or 0 if the handler keeps no threads. */
-static uint64_t read_thread(const struct job *j, enum kap_verdict verdict)
+static uint64_t read_thread(const struct job *j)
 {
-    if (verdict != KAP_SENT || !j->http || !j->handler || !j->handler->rules.uses_threads)
+    if (j->attempts[0].verdict != KAP_SENT || !j->http || !j->handler || !j->handler->rules.uses_threads)
         return 0;
     return j->handler->type->read_thread(kap_buf_str(&j->http->body));
 }
 
-/* Returns the outcome of an attempt for which the handler has returned `result`. */
 static struct kap_dispatch_outcome make_outcome(const struct kap_dispatch *d, const struct job *j,
-                                                const struct attempt *a, enum kap_verdict result, const char *error,
-                                                bool has_response)
+                                                const struct attempt *a, const char *error, bool has_response)
 {
     struct id_queue *q = a->queue;
-    const bool is_passed_on = result == KAP_GIVE_UP && may_pass_on(j, q->first);
-    const enum kap_verdict verdict = is_passed_on ? KAP_RETRY : resolve_verdict(d, q, result);
+    const bool is_passed_on = a->verdict == KAP_GIVE_UP && may_pass_on(j, q->first);
+    const enum kap_verdict verdict = is_passed_on ? KAP_RETRY : resolve_verdict(d, q, a->verdict);
     return (struct kap_dispatch_outcome){
         .ev = a->ev,
         .handler = kap_str(q->handler_queue->handler),
@@ -298,14 +296,15 @@ static struct kap_dispatch_outcome make_outcome(const struct kap_dispatch *d, co
         .arrived_ns = dispatch_to_wall(d, q->first->arrived_ns),
         .is_late = may_be_late(d, j),
         .possible_levels = verdict == KAP_SENT ? 0 : find_possible_levels(j, a->ev),
-        .is_unreached = verdict == KAP_RETRY && result == KAP_RETRY && !has_response &&
+        .is_unreached = verdict == KAP_RETRY && a->verdict == KAP_RETRY && !has_response &&
                         dispatch_now(d) - j->began_ns >= KAP_FRESH_NS,
         .is_passed_on = is_passed_on,
         .is_dropped = a->state != KAP_PAGE_DUE && a->state != KAP_PAGE_NEEDLESS,
     };
 }
 
-/* Ends and frees a job that has sent nothing. A cancelled delivery is removed, and any others become ready again. */
+/* Ends the attempts of a job that has sent nothing. A cancelled delivery is removed, and any others become ready again.
+ */
 static void abort_job(struct kap_dispatch *d, struct job *j)
 {
     kap_burst_note_unsent(&j->send_queue->burst, j->former_pause, j->began_ns);
@@ -318,38 +317,45 @@ static void abort_job(struct kap_dispatch *d, struct job *j)
         else
             dispatch_make_ready(d, q);
     }
-    dispatch_start_jobs(d, j->send_queue);
-    dispatch_free_job(j);
 }
 
-void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
-                         bool has_response)
+/* Ends the attempts of a job, and returns their outcomes, which the caller frees. */
+static struct kap_dispatch_outcome *finish_attempts(struct kap_dispatch *d, const struct job *j, const char *error,
+                                                    bool has_response)
 {
-    struct send_queue *sq = j->send_queue;
-    if (j->is_cancelled || (j->is_send_denied && !j->cleared_ns)) {
-        abort_job(d, j);
-        return;
-    }
-    KAP_AUTO_FREE struct kap_dispatch_outcome *outcomes = kap_alloc(j->n * sizeof *outcomes);
-    const uint64_t thread = read_thread(j, verdicts[0]);
-    if (verdicts[0] == KAP_RETRY)
-        kap_burst_note_unsent(&sq->burst, j->former_pause, j->began_ns);
+    struct kap_dispatch_outcome *outcomes = kap_alloc(j->n * sizeof *outcomes);
+    const uint64_t thread = read_thread(j);
+    if (j->attempts[0].verdict == KAP_RETRY)
+        kap_burst_note_unsent(&j->send_queue->burst, j->former_pause, j->began_ns);
     kap_clock_freeze();
     for (size_t i = 0; i < j->n; i++) {
         if (i + 1 < j->n)
             kap_prefetch_for_write(j->attempts[i + 1].queue);
-        outcomes[i] = make_outcome(d, j, &j->attempts[i], verdicts[i], error, has_response);
+        outcomes[i] = make_outcome(d, j, &j->attempts[i], error, has_response);
         outcomes[i].thread = thread;
         finish_attempt(d, j, &j->attempts[i], &outcomes[i], has_response);
     }
-    if (j->http && j->http->out.call_ns && verdicts[0] == KAP_SENT)
-        sq->call_ends_ns = dispatch_now(d) + j->http->out.call_ns;
+    if (j->http && j->http->out.call_ns && j->attempts[0].verdict == KAP_SENT)
+        j->send_queue->call_ends_ns = dispatch_now(d) + j->http->out.call_ns;
     kap_clock_unfreeze();
-    dispatch_start_jobs(d, sq);
-    kap_unlock(&d->lock);
-    if (d->opts.on_attempt && dispatch_is_due(j))
-        report_attempt(d, j, outcomes);
-    d->opts.done(d->opts.ctx, outcomes, j->n);
-    dispatch_free_job(j);
+    return outcomes;
+}
+
+void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const char *error, bool has_response)
+{
+    KAP_AUTO_FREE struct kap_dispatch_outcome *outcomes = NULL;
     kap_lock(&d->lock);
+    if (j->quota)
+        dispatch_release_quota(d, j);
+    if (j->is_cancelled || (j->is_send_denied && !j->cleared_ns))
+        abort_job(d, j);
+    else
+        outcomes = finish_attempts(d, j, error, has_response);
+    dispatch_start_jobs(d, j->send_queue);
+    kap_unlock(&d->lock);
+    if (outcomes && d->opts.on_attempt && dispatch_is_due(j))
+        report_attempt(d, j, outcomes);
+    if (outcomes)
+        d->opts.done(d->opts.ctx, outcomes, j->n);
+    dispatch_free_job(j);
 }

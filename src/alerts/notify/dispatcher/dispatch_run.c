@@ -20,13 +20,10 @@ enum { FATAL_S = 30 }; /* The watchdog ends the process if the HTTP thread makes
 #define UNACKNOWLEDGED_NS KAP_S
 #define CUT_OFF_ERROR "this member has lost contact with its cluster, another member may deliver the event"
 
-/* Returns an array with the verdict `all` for each attempt of the job. The caller frees it. */
-static enum kap_verdict *make_verdicts(const struct job *j, enum kap_verdict all)
+static void set_verdicts(struct job *j, enum kap_verdict verdict)
 {
-    enum kap_verdict *v = kap_alloc(j->n * sizeof *v);
     for (size_t i = 0; i < j->n; i++)
-        v[i] = all;
-    return v;
+        j->attempts[i].verdict = verdict;
 }
 
 /* Stores the text that a handler reports to have sent, for the history. */
@@ -50,16 +47,6 @@ static void set_env(const struct kap_dispatch *d, struct job *j, struct kap_hand
     env->receiver = j->handler->rules.receiver ? kap_sym_str(j->handler->rules.receiver) : KAP_STR("");
     env->links.is_summary = j->n > 1;
     env->is_stopping = &d->is_stopping;
-}
-
-/* Finishes the job with the same verdict for all its attempts, and frees it. */
-static void finish_all(struct kap_dispatch *d, struct job *j, enum kap_verdict verdict, const char *error,
-                       bool has_response)
-{
-    KAP_AUTO_FREE enum kap_verdict *verdicts = make_verdicts(j, verdict);
-    kap_lock(&d->lock);
-    dispatch_finish_job(d, j, verdicts, error, has_response);
-    kap_unlock(&d->lock);
 }
 
 /* Returns the event of attempt `i` with the handler's `title` and `text` applied. The caller owns the reference. */
@@ -135,114 +122,91 @@ static void end_crash_context(const struct crash_context *c)
     kap_work_end(&c->handler);
 }
 
-/* Returns whether the delivery or its handler is quarantined, and sets the verdict for that case. The events of a
- * quarantined handler are retried, so they stay pending. A quarantined delivery is given up, so that it does not block
- * later events of its ID. */
-static bool is_quarantined(const struct crash_context *c, const struct job *j, enum kap_verdict *ret,
-                           struct kap_error *err)
+/* --- Attempts --- */
+
+/* Passes all events of the job to a handler with `send_many`, which gives each its own verdict. */
+static void send_batch(struct job *j, struct kap_handler_env *env, struct kap_error *err)
 {
-    if (j->n == 1 && kap_quarantine_check(&c->delivery, err) != KAP_OK) {
-        *ret = KAP_GIVE_UP;
-        return true;
+    KAP_AUTO_FREE struct kap_event **events = KAP_ARRAY(struct kap_event *, j->n);
+    KAP_AUTO_FREE enum kap_verdict *verdicts = KAP_ARRAY(enum kap_verdict, j->n);
+    for (size_t i = 0; i < j->n; i++) {
+        events[i] = prepare_event(j, i, env);
+        verdicts[i] = KAP_RETRY;
     }
-    *ret = KAP_RETRY;
-    return kap_quarantine_check(&c->handler, err) != KAP_OK;
+    j->handler->type->send_many(j->handler->options, env, events, j->n, verdicts, err);
+    for (size_t i = 0; i < j->n; i++) {
+        kap_event_unref(events[i]);
+        j->attempts[i].verdict = verdicts[i];
+    }
 }
 
-/* --- The pool --- */
-
-/* Reports all events as sent without sending them. This replaces the attempt in shadow mode, in which the server must
- * have no effects. */
-static void simulate_send(const struct job *j, const struct kap_handler_env *env, enum kap_verdict *verdicts)
+/* Passes one event for the whole job to its handler. An HTTP handler only builds the job's request, and the verdict
+ * counts if it has not. */
+static enum kap_verdict send_single(struct job *j, struct kap_handler_env *env, struct kap_error *err)
 {
-    for (size_t i = 0; i < j->n; i++)
-        verdicts[i] = KAP_SENT;
-    if (!j->handler->type->sends_event)
-        kap_record_content(env, j->attempts[0].ev->message);
+    const struct kap_handler *h = j->handler;
+    KAP_AUTO_ARENA struct kap_arena *arena = j->n > 1 ? kap_arena_new_small() : NULL;
+    struct kap_event *ev = make_event_to_send(j, env, arena);
+    enum kap_verdict verdict = KAP_GIVE_UP;
+    if (!h->type->build)
+        verdict = kap_handler_attempt(h->type, h->options, env, ev, err);
+    else if (kap_http_send_new(h->type, h->options, env, ev, &j->dispatch->idle_easy, &j->http, err) == KAP_ENOTFOUND)
+        verdict = KAP_SENT;
+    kap_event_unref(ev);
+    return verdict;
+}
+
+/* Runs the job's handler and sets the verdicts, or has it build the request that will decide them. */
+static void run_handler(struct job *j, struct kap_error *err)
+{
+    const struct kap_handler_type *type = j->handler->type;
+    struct kap_handler_env env;
+    struct crash_context context;
+    set_env(j->dispatch, j, &env);
+    begin_crash_context(&context, j);
+    if (j->n == 1 && kap_quarantine_check(&context.delivery, err) != KAP_OK) {
+        set_verdicts(j, KAP_GIVE_UP); /* Otherwise it would block the later events of its ID. */
+    } else if (kap_quarantine_check(&context.handler, err) != KAP_OK) {
+        set_verdicts(j, KAP_RETRY);               /* The events of a quarantined handler stay pending. */
+    } else if (!type->build && kap_is_shadow()) { /* In shadow mode the server must have no effects. */
+        set_verdicts(j, KAP_SENT);
+        if (!type->sends_event)
+            kap_record_content(&env, j->attempts[0].ev->message);
+    } else if (!type->build && type->send_many && j->n > 1) {
+        send_batch(j, &env, err);
+    } else {
+        set_verdicts(j, send_single(j, &env, err));
+    }
+    end_crash_context(&context);
 }
 
 void dispatch_run_blocking(void *job)
 {
     struct job *j = job;
-    struct kap_dispatch *d = j->dispatch;
-    struct kap_handler_env env;
     struct kap_error err = { 0 };
-    const struct kap_handler *h = j->handler;
-    set_env(d, j, &env);
-    KAP_AUTO_FREE enum kap_verdict *verdicts = make_verdicts(j, KAP_RETRY);
-    struct crash_context context;
-    begin_crash_context(&context, j);
-    j->is_send_denied = d->is_stopping;
-    if (j->is_send_denied || is_quarantined(&context, j, &verdicts[0], &err)) {
-        /* No attempt is made. */
-    } else if (kap_is_shadow()) {
-        simulate_send(j, &env, verdicts);
-    } else if (j->n > 1 && h->type->send_many) {
-        struct kap_event **evs = KAP_ARRAY(struct kap_event *, j->n);
-        for (size_t i = 0; i < j->n; i++)
-            evs[i] = prepare_event(j, i, &env);
-        h->type->send_many(h->options, &env, evs, j->n, verdicts, &err);
-        for (size_t i = 0; i < j->n; i++)
-            kap_event_unref(evs[i]);
-        kap_free((void *)evs);
-    } else {
-        KAP_AUTO_ARENA struct kap_arena *arena = j->n > 1 ? kap_arena_new_small() : NULL;
-        struct kap_event *ev = make_event_to_send(j, &env, arena);
-        verdicts[0] = kap_handler_attempt(h->type, h->options, &env, ev, &err);
-        for (size_t i = 1; i < j->n; i++)
-            verdicts[i] = verdicts[0];
-        kap_event_unref(ev);
-    }
-    end_crash_context(&context);
-    kap_lock(&d->lock);
-    dispatch_release_quota(d, j);
-    dispatch_finish_job(d, j, verdicts, j->is_send_denied && !err.msg[0] ? CUT_OFF_ERROR : err.msg, false);
-    kap_unlock(&d->lock);
+    j->is_send_denied = j->dispatch->is_stopping;
+    if (!j->is_send_denied)
+        run_handler(j, &err);
+    dispatch_finish_job(j->dispatch, j, j->is_send_denied && !err.msg[0] ? CUT_OFF_ERROR : err.msg, false);
 }
 
 /* --- The HTTP thread --- */
 
-/* Keeps the job's libcurl handle for the next request, unless one is kept already. */
-static void keep_handle(struct kap_dispatch *d, struct job *j)
-{
-    if (!d->idle_easy)
-        d->idle_easy = KAP_STEAL(j->http->easy);
-}
-
-/* Sets the job's request. If there is none, returns the verdict on the job, with the reason of a failure in `err`. */
-static enum kap_verdict make_request(struct kap_dispatch *d, struct job *j, struct kap_error *err)
-{
-    if (!dispatch_is_due(j))
-        return KAP_SENT;
-    if (!j->handler) { /* This is retried, because the handler may still be defined. */
-        const struct handler_queue *hq = j->attempts[0].queue->handler_queue;
-        kap_fail(err, KAP_ENOTFOUND, "handler \"%s\" of topic \"%s\" does not exist", hq->handler, hq->topic);
-        return KAP_RETRY;
-    }
-    struct kap_handler_env env;
-    struct crash_context context;
-    enum kap_verdict verdict;
-    set_env(d, j, &env);
-    begin_crash_context(&context, j);
-    if (!is_quarantined(&context, j, &verdict, err)) {
-        KAP_AUTO_ARENA struct kap_arena *arena = j->n > 1 ? kap_arena_new_small() : NULL;
-        struct kap_event *ev = make_event_to_send(j, &env, arena);
-        const enum kap_status status = kap_http_send_new(j->handler->type, j->handler->options, &env, ev, &d->idle_easy,
-                                                         &j->http, err);
-        verdict = status == KAP_ENOTFOUND ? KAP_SENT : KAP_GIVE_UP;
-        kap_event_unref(ev);
-    }
-    end_crash_context(&context);
-    return verdict;
-}
-
 bool dispatch_build_request(struct kap_dispatch *d, struct job *j)
 {
+    const struct handler_queue *hq = j->attempts[0].queue->handler_queue;
     struct kap_error err = { 0 };
-    const enum kap_verdict verdict = make_request(d, j, &err);
+    if (!dispatch_is_due(j)) {
+        set_verdicts(j, KAP_SENT);
+    } else if (j->handler) {
+        run_handler(j, &err);
+    } else {
+        set_verdicts(j, KAP_RETRY); /* The handler may still be defined. */
+        kap_fail(&err, KAP_ENOTFOUND, "handler \"%s\" of topic \"%s\" does not exist", hq->handler, hq->topic);
+    }
     if (j->http)
         return true;
-    finish_all(d, j, verdict, err.msg, false);
+    dispatch_finish_job(d, j, err.msg, false);
     return false;
 }
 
@@ -252,8 +216,8 @@ static void start_http_job(struct kap_dispatch *d, struct job *j)
     if (!dispatch_build_request(d, j))
         return;
     if (kap_is_shadow()) {
-        keep_handle(d, j);
-        finish_all(d, j, KAP_SENT, "", true);
+        set_verdicts(j, KAP_SENT);
+        dispatch_finish_job(d, j, "", true);
         return;
     }
     curl_easy_setopt(j->http->easy, CURLOPT_PRIVATE, j);
@@ -289,7 +253,8 @@ static void abort_obsolete_requests(struct kap_dispatch *d)
         }
         end_transfer(d, j);
         j->is_send_denied = true;
-        finish_all(d, j, KAP_RETRY, CUT_OFF_ERROR, false);
+        set_verdicts(j, KAP_RETRY);
+        dispatch_finish_job(d, j, CUT_OFF_ERROR, false);
     }
 }
 
@@ -316,10 +281,11 @@ static void drive_transfers(struct kap_dispatch *d)
         struct kap_error err = { 0 };
         struct crash_context context;
         begin_crash_context(&context, j);
-        const enum kap_verdict verdict = kap_http_send_evaluate(j->http, j->handler->type, code, &err);
+        set_verdicts(j, kap_http_send_evaluate(j->http, j->handler->type, code, &err));
         end_crash_context(&context);
-        keep_handle(d, j);
-        finish_all(d, j, verdict, err.msg, code == CURLE_OK);
+        if (!d->idle_easy)
+            d->idle_easy = KAP_STEAL(j->http->easy);
+        dispatch_finish_job(d, j, err.msg, code == CURLE_OK);
     }
 }
 

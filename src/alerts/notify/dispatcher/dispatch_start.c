@@ -42,7 +42,7 @@ static bool awaits_earlier_event(const struct send_queue *sq, const struct track
 /* Moves up to `max` ready ID queues that can share one message from the track into the job. */
 static void fill_job(struct kap_dispatch *d, struct job *j, struct track *t, size_t max)
 {
-    struct id_queue **skipped = NULL;
+    KAP_AUTO_FREE struct id_queue **skipped = NULL;
     size_t nskipped = 0, cap = 0;
     while (j->n < max && t->ready.n && !awaits_earlier_event(j->send_queue, t, j->handler)) {
         struct id_queue *q = kap_heap_pop(&t->ready);
@@ -58,7 +58,6 @@ static void fill_job(struct kap_dispatch *d, struct job *j, struct track *t, siz
     }
     for (size_t i = 0; i < nskipped; i++)
         kap_heap_push(&t->ready, skipped[i]);
-    kap_free((void *)skipped);
 }
 
 /* Returns a new job with up to `max` ready deliveries of a track. `h` is NULL if the handler does not exist. */

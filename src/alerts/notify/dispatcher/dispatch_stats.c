@@ -101,7 +101,7 @@ void kap_dispatch_each_stats(struct kap_dispatch *d, void (*fn)(void *ctx, const
                              void *ctx)
 {
     kap_lock(&d->lock);
-    struct handler_queue **sorted = KAP_ARRAY(struct handler_queue *, kap_map_len(d->handler_queues) + 1);
+    KAP_AUTO_FREE struct handler_queue **sorted = KAP_ARRAY(struct handler_queue *, kap_map_len(d->handler_queues) + 1);
     const int64_t now_ns = dispatch_now(d);
     size_t i = 0, n = 0;
     void *value;
@@ -129,5 +129,4 @@ void kap_dispatch_each_stats(struct kap_dispatch *d, void (*fn)(void *ctx, const
         fn(ctx, &s);
     }
     kap_unlock(&d->lock);
-    kap_free((void *)sorted);
 }

@@ -210,7 +210,6 @@ static void set_transport(struct kap_http_send *s)
 {
     CURL *e = s->easy;
     kap_http_limit_silence(e);
-    curl_easy_setopt(e, CURLOPT_PRIVATE, s);
     curl_easy_setopt(e, CURLOPT_ERRORBUFFER, s->error);
     curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(e, CURLOPT_WRITEDATA, &s->body);
@@ -327,8 +326,7 @@ void kap_http_send_free(struct kap_http_send *s)
 {
     if (!s)
         return;
-    if (s->easy)
-        curl_easy_cleanup(s->easy);
+    curl_easy_cleanup(s->easy);
     curl_slist_free_all(s->headers);
     kap_buf_done(&s->body);
     kap_arena_free(s->arena);
@@ -352,8 +350,7 @@ static const json_t *find_member(const json_t *tree, const char *path)
 {
     while (tree && *path) {
         const size_t n = strcspn(path, ".");
-        KAP_AUTO_FREE char *key = kap_strndup(path, n);
-        tree = json_object_get(tree, key);
+        tree = json_object_getn(tree, path, n);
         path += n + (path[n] == '.');
     }
     return tree;
