@@ -153,11 +153,9 @@ static const struct kap_slot_member *find_member_to_report(const struct kap_due_
 /* The event lists one alert, whose labels select the destination if the handler's options are templates. */
 static void send_group_acknowledgement(const struct kap_due_group *g, const struct kap_slot_member *m)
 {
-    char id[KAP_GROUP_ID_BYTES];
-    const struct kap_row_name name = { kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
     struct kap_event *alert = kap_row_decode_event(m->alert, kap_row_get_representative(g->ts, m->alert));
     alert->level = get_open_level(m->alert, m->entry);
-    struct kap_group_builder b = kap_group_begin_event(name, kap_group_select_labels(g->h, alert), 1);
+    struct kap_group_builder b = kap_group_begin_event(g->name, kap_group_select_labels(g->h, alert), 1);
     kap_group_add_alert(&b, alert, m->alert->open_ns);
     b.ev->time_ns = g->now_ns;
     b.ev->level = b.ev->previous = b.ev->level_before = alert->level;
@@ -179,9 +177,7 @@ bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g)
         return true;
     /* The alerts of a pending message may have ended, and so have left the group. */
     const struct kap_alert_table_driver *driver = &g->ts->opts.driver;
-    char id[KAP_GROUP_ID_BYTES];
-    const struct kap_row_name name = { kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
-    if (has_pending(&in) || (driver->has_pending && driver->has_pending(driver->ctx, name)))
+    if (has_pending(&in) || (driver->has_pending && driver->has_pending(driver->ctx, g->name)))
         return false;
     const struct kap_slot_member *m = find_member_to_report(g);
     if (m) {

@@ -23,15 +23,6 @@ static int64_t get_rest_start(struct kap_topics *ts, const struct kap_active_ale
     return since_ns;
 }
 
-/* A silenced alert is not renewed, since that would end a silence that lasts until the alert is OK. */
-static bool is_new_outage(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_event *ev,
-                          int64_t wall_ns)
-{
-    const int64_t limit_ns = ts->opts.new_outage_after_ns;
-    return limit_ns > 0 && get_rest_start(ts, o, wall_ns) < wall_ns - limit_ns &&
-           !(kap_due_get_mutes(ts, o, ev, wall_ns) & KAP_MUTED_SILENCE);
-}
-
 void kap_repetitions_begin_new_outage(struct kap_topics *ts, struct kap_active_alert *o, struct kap_effects *effects)
 {
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
@@ -44,9 +35,12 @@ void kap_repetitions_begin_new_outage(struct kap_topics *ts, struct kap_active_a
     }
 }
 
+/* A silenced alert is not renewed, since that would end a silence that lasts until the alert is OK. */
 void kap_repetitions_detect_new_outage(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                                        struct kap_effects *effects)
 {
-    if (is_new_outage(ts, o, ev, kap_clock_wall(ts->opts.clock)))
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock), limit_ns = ts->opts.new_outage_after_ns;
+    if (limit_ns > 0 && get_rest_start(ts, o, wall_ns) < wall_ns - limit_ns &&
+        !(kap_due_get_mutes(ts, o, ev, wall_ns) & KAP_MUTED_SILENCE))
         kap_repetitions_begin_new_outage(ts, o, effects);
 }

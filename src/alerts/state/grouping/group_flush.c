@@ -48,8 +48,8 @@ struct flush {
     bool is_acknowledged;
     /* The other side of a partition may have closed the incident for an alert that has ended. */
     bool may_be_closed;
-    /* The destination regards one of the withheld alerts as open. */
-    bool has_withheld_open;
+    /* The destination regards one of the withheld alerts as open, and one that no message may list yet (absence.h). */
+    bool has_withheld_open, has_deferred_open;
     /* A firing alert is still being evaluated, so the message may be repeated (evaluations.h). */
     bool may_repeat;
     /* Level of the message, and the highest level that the destination was sent before. */
@@ -138,6 +138,7 @@ static void assign_role(struct flush *f, size_t i)
     const enum kap_level level = m->alert->level, sent = kap_nflog_get_handled_level(m->entry);
     if (role == FIRING && !f->may_repeat)
         f->may_repeat = !kap_evaluations_have_expired(v.ts, m->alert, kap_reconcile_get_representative(&v));
+    f->has_deferred_open |= level != KAP_LEVEL_OK && kap_nflog_is_open(m->entry) && kap_absence_defers_row(&v);
     kap_reconcile_done(&v);
     f->roles[i] = role;
     f->counts[role]++;
@@ -198,11 +199,9 @@ static size_t list_members(const struct flush *f, struct kap_slot_member *ret)
 static struct kap_event *make_event(const struct flush *f, const struct kap_slot_member *listed, size_t n)
 {
     const struct kap_due_group *g = f->g;
-    char id[KAP_GROUP_ID_BYTES];
-    const struct kap_row_name name = { kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
     struct kap_event *ev = read_event(g->ts, listed[0].alert);
     struct kap_group_builder b = kap_group_begin_event(
-        name, g->h ? kap_group_select_labels(g->h, ev) : kap_tags_ref(kap_tags_empty), n);
+        g->name, g->h ? kap_group_select_labels(g->h, ev) : kap_tags_ref(kap_tags_empty), n);
     kap_event_unref(ev);
     for (size_t i = 0; i < n && kap_group_has_space(&b); i++) {
         ev = read_event(g->ts, listed[i].alert);
@@ -283,17 +282,6 @@ static void update_unlisted(const struct flush *f, bool sends)
     }
 }
 
-/* Returns whether the destination has an open alert that no message may list yet (absence.h). */
-static bool has_deferred_open_alert(const struct kap_due_group *g)
-{
-    for (const struct kap_slot_member *m = g->members; m < g->members + g->n; m++) {
-        const struct kap_reconcile v = { .ts = g->ts, .alert = m->alert, .now_ns = g->now_ns };
-        if (m->alert->level != KAP_LEVEL_OK && kap_nflog_is_open(m->entry) && kap_absence_defers_row(&v))
-            return true;
-    }
-    return false;
-}
-
 bool kap_group_flush(const struct kap_due_group *g)
 {
     const bool repeats = is_to_be_repeated(g);
@@ -306,7 +294,7 @@ bool kap_group_flush(const struct kap_due_group *g)
                        .is_on = g->h && kap_handler_is_in_hours(g->h, g->now_ns) };
     for (size_t i = 0; i < g->n; i++)
         assign_role(&f, i);
-    if (!f.is_pinned && !count_open_alerts(&f) && has_deferred_open_alert(g))
+    if (!f.is_pinned && !count_open_alerts(&f) && f.has_deferred_open)
         return false; /* The message would resolve the group, so the recoveries wait for the next one. */
     const bool sends = needs_message(&f, repeats);
     update_unlisted(&f, sends);

@@ -169,17 +169,11 @@ void kap_groups_forget_all(struct kap_topics *ts)
         drop_group(ts, g);
 }
 
-static void set_timer(struct kap_topics *ts, struct group *g, int64_t due_ns)
+static void set_timers(struct kap_topics *ts, struct group *g, int64_t due_ns, int64_t ack_check_ns)
 {
     (void)kap_heap_remove(&ts->table.group_timers, g->timer);
     g->due_ns = due_ns;
-    kap_heap_push(&ts->table.group_timers, g);
-}
-
-static void set_ack_timer(struct kap_topics *ts, struct group *g, int64_t check_ns)
-{
-    (void)kap_heap_remove(&ts->table.group_timers, g->timer);
-    g->ack_check_ns = check_ns;
+    g->ack_check_ns = ack_check_ns;
     kap_heap_push(&ts->table.group_timers, g);
 }
 
@@ -209,13 +203,13 @@ static void index_member(struct kap_topics *ts, const struct kap_slot_member *m,
         (void)kap_map_put(ts->table.groups, get_key_bytes(&key), g);
         kap_heap_push(&ts->table.group_timers, g);
     } else if (g->wait_ns != wait_ns || g->interval_ns != interval_ns) {
-        set_timer(ts, g, 0);
+        set_timers(ts, g, 0, g->ack_check_ns);
     }
     g->wait_ns = wait_ns;
     g->interval_ns = interval_ns;
     (void)kap_map_put(g->ids, kap_state_id(m->alert->state), g);
     if (h && kap_handler_takes_acknowledgements(h) && kap_nflog_may_be_open(m->entry) && g->ack_check_ns == INT64_MAX)
-        set_ack_timer(ts, g, kap_clock_wall(ts->opts.clock) + ACK_CHECK_NS);
+        set_timers(ts, g, g->due_ns, kap_clock_wall(ts->opts.clock) + ACK_CHECK_NS);
 }
 
 /* --- Rows --- */
@@ -447,23 +441,22 @@ static int64_t compute_due_time(const struct group *g, const struct kap_due_grou
                    : KAP_MAX(began_ns + g->wait_ns, earliest_ns);
 }
 
-static bool has_ended_member(const struct kap_due_group *due)
+/* Sends the group's message if one is needed, drops the members that have left by that, and returns when the group is
+ * next due. */
+static int64_t flush_group(struct group *g, struct kap_due_group *due)
 {
-    for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++)
-        if (m->alert->level == KAP_LEVEL_OK)
-            return true;
-    return false;
-}
-
-/* Returns whether a member has news that a message must not list yet (absence.h). */
-static bool has_deferred_news(const struct kap_due_group *due)
-{
+    int64_t next_ns = find_tick(kap_group_flush(due) ? due->now_ns : due->due_ns, g->interval_ns, due->now_ns + 1);
+    bool has_ended_member = false;
     for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++) {
         const struct kap_reconcile v = { .ts = due->ts, .alert = m->alert, .now_ns = due->now_ns };
+        /* News that a message must not list yet (absence.h) does not wait for a further interval. */
         if (kap_group_member_has_news(m) && kap_absence_defers_row(&v))
-            return true;
+            next_ns = KAP_MIN(next_ns, due->now_ns + KAP_S);
+        has_ended_member |= m->alert->level == KAP_LEVEL_OK;
     }
-    return false;
+    if (has_ended_member) /* Only such a member can have left. */
+        collect_members(g, due);
+    return next_ns;
 }
 
 /* Has the members reconciled whose message a merge or a change of the leader has lost. That shows when the group's
@@ -471,9 +464,7 @@ static bool has_deferred_news(const struct kap_due_group *due)
 static void wake_lost_members(const struct kap_due_group *due)
 {
     const struct kap_alert_table_driver *driver = &due->ts->opts.driver;
-    char id[KAP_GROUP_ID_BYTES];
-    const struct kap_row_name name = { kap_sym_str(due->key.topic), kap_group_write_id(due->key.address, id) };
-    if (!driver->has_pending || driver->has_pending(driver->ctx, name))
+    if (!driver->has_pending || driver->has_pending(driver->ctx, due->name))
         return;
     for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++)
         if (kap_nflog_is_pending(m->entry) && m->entry->queued_ns < due->ts->table.inherited_until_ns)
@@ -487,21 +478,18 @@ size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct 
     const size_t n = kap_map_len(g->ids);
     KAP_AUTO_FREE struct kap_slot_member *members = KAP_ARRAY(struct kap_slot_member, n + 1);
     struct kap_due_group due = { .ts = ts, .effects = effects, .key = g->key, .members = members, .now_ns = now_ns };
+    char id[KAP_GROUP_ID_BYTES];
+    due.name = (struct kap_row_name){ kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
     collect_members(g, &due);
     wake_lost_members(&due);
     kap_acknowledgement_prepare_group(&due);
     if (g->ack_check_ns != INT64_MAX) /* This comes first, because the flush drops the members that have ended. */
-        set_ack_timer(ts, g, kap_acknowledgement_reconcile_group(&due) ? INT64_MAX : now_ns + ACK_CHECK_NS);
+        set_timers(ts, g, g->due_ns, kap_acknowledgement_reconcile_group(&due) ? INT64_MAX : now_ns + ACK_CHECK_NS);
     int64_t next_ns = due.due_ns = g->due_ns ? g->due_ns : compute_due_time(g, &due);
-    if (due.n && due.due_ns <= now_ns) {
-        next_ns = find_tick(kap_group_flush(&due) ? now_ns : due.due_ns, g->interval_ns, now_ns + 1);
-        if (has_deferred_news(&due)) /* The group stays due, so that this news does not wait for a further interval. */
-            next_ns = KAP_MIN(next_ns, now_ns + KAP_S);
-        if (has_ended_member(&due)) /* Only such a member can have left in the flush. */
-            collect_members(g, &due);
-    }
+    if (due.n && due.due_ns <= now_ns)
+        next_ns = flush_group(g, &due);
     if (due.n)
-        set_timer(ts, g, next_ns);
+        set_timers(ts, g, next_ns, g->ack_check_ns);
     else
         drop_group(ts, g);
     return n;

@@ -60,6 +60,8 @@ struct kap_due_group {
     struct kap_topics *ts;
     struct kap_effects *effects;
     struct kap_group_key key;
+    /* The topic and the event ID of the group's messages. */
+    struct kap_row_name name;
     /* The group's handler, or NULL if no handler has this destination any more. */
     struct kap_handler *h;
     struct kap_slot_member *members;
