@@ -130,6 +130,33 @@ TEST(without_any_wakeup_a_page_is_late_and_reported)
     judge_site(s);
 }
 
+static void count_stuck_handler(void *ret, const struct kap_stuck_handler *h)
+{
+    ++*(int *)ret;
+}
+
+static int count_stuck_handlers(const struct member *m)
+{
+    int n = 0;
+    kap_alerts_each_stuck_handler(process_get_alerts(m->process), count_stuck_handler, &n);
+    return n;
+}
+
+/* A member that was unplugged discards its failed deliveries when it joins the others, who have made them. */
+TEST(a_handler_is_not_stuck_with_what_others_have_delivered)
+{
+    struct site *s = site_new(1, &(struct site_options){ 3, 1 << CHAT });
+    run_seconds(s, 5);
+    site_change_fault(s, 0, IS_UNPLUGGED, 1);
+    sources_set_level(s, DISK_A, KAP_LEVEL_CRITICAL, NULL);
+    run_seconds(s, 60);
+    assert_true(count_stuck_handlers(&s->members[0]) > 0);
+    site_change_fault(s, 0, IS_UNPLUGGED, -1);
+    run_seconds(s, 30);
+    assert_int_equal(count_stuck_handlers(&s->members[0]), 0);
+    judge_site(s);
+}
+
 /* --- Random runs --- */
 
 /* A fault of a member, or if `percent` is set, a failure of a receiver. */
