@@ -13,22 +13,17 @@
 #include "base/threads/thread.h"
 #include "base/time/duration.h"
 
-#include <errno.h>
 #include <stdatomic.h>
 
-enum { IDLE_S = 30 };  /* An idle thread of the pool ends after this many seconds. */
 enum { FATAL_S = 30 }; /* The watchdog ends the process if the HTTP thread makes no progress for this many seconds. */
 /* An obsolete request that TCP has not acknowledged for this long after it was sent may be aborted. */
 #define UNACKNOWLEDGED_NS KAP_S
 #define CUT_OFF_ERROR "this member has lost contact with its cluster, another member may deliver the event"
 
-/* Returns an array with the verdict `all` for each attempt of the job. The caller frees it. */
-static enum kap_verdict *make_verdicts(const struct job *j, enum kap_verdict all)
+static void set_verdicts(struct job *j, enum kap_verdict verdict)
 {
-    enum kap_verdict *v = kap_alloc(j->n * sizeof *v);
     for (size_t i = 0; i < j->n; i++)
-        v[i] = all;
-    return v;
+        j->attempts[i].verdict = verdict;
 }
 
 /* Stores the text that a handler reports to have sent, for the history. */
@@ -51,27 +46,7 @@ static void set_env(const struct kap_dispatch *d, struct job *j, struct kap_hand
     env->links.handler = j->handler->id;
     env->receiver = j->handler->rules.receiver ? kap_sym_str(j->handler->rules.receiver) : KAP_STR("");
     env->links.is_summary = j->n > 1;
-    env->is_stopping = &d->stop_flag;
-}
-
-/* Finishes the job with the same verdict for all its attempts, and frees it. */
-static void finish_all(struct kap_dispatch *d, struct job *j, enum kap_verdict verdict, const char *error,
-                       bool has_response)
-{
-    KAP_AUTO_FREE enum kap_verdict *verdicts = make_verdicts(j, verdict);
-    kap_lock(&d->lock);
-    dispatch_finish_job(d, j, verdicts, error, has_response);
-    kap_unlock(&d->lock);
-}
-
-/* Fails a job whose handler does not exist. It is retried, because the handler may still be defined. */
-static void fail_missing_handler(struct kap_dispatch *d, struct job *j)
-{
-    kap_lock(&d->lock);
-    const struct handler_queue *hq = j->attempts[0].queue->handler_queue;
-    KAP_AUTO_FREE char *text = kap_asprintf("handler \"%s\" of topic \"%s\" does not exist", hq->handler, hq->topic);
-    kap_unlock(&d->lock);
-    finish_all(d, j, KAP_RETRY, text, false);
+    env->is_stopping = &d->is_stopping;
 }
 
 /* Returns the event of attempt `i` with the handler's `title` and `text` applied. The caller owns the reference. */
@@ -130,7 +105,6 @@ static struct kap_event *make_event_to_send(const struct job *j, struct kap_hand
  * crashed twice is quarantined, which means that it is not tried again (base/daemon/quarantine.h). */
 struct crash_context {
     struct kap_work handler, delivery;
-    bool has_delivery; /* False for a job with several events, whose crash is attributed to the handler alone. */
 };
 
 static void begin_crash_context(struct crash_context *c, const struct job *j)
@@ -138,9 +112,8 @@ static void begin_crash_context(struct crash_context *c, const struct job *j)
     const struct kap_event *ev = j->attempts[0].ev;
     c->handler = (struct kap_work){ KAP_WORK_HANDLER, { ev->topic, j->handler->id } };
     c->delivery = (struct kap_work){ KAP_WORK_DELIVERY, { ev->topic, j->handler->id, ev->id }, (uint64_t)ev->time_ns };
-    c->has_delivery = j->n == 1;
     kap_work_begin(&c->handler);
-    if (c->has_delivery)
+    if (j->n == 1) /* The crash of a job with several events is attributed to the handler alone. */
         kap_work_begin(&c->delivery);
 }
 
@@ -149,135 +122,92 @@ static void end_crash_context(const struct crash_context *c)
     kap_work_end(&c->handler);
 }
 
-/* Returns whether the delivery or its handler is quarantined, and sets the verdict for that case. The events of a
- * quarantined handler are retried, so they stay pending. A quarantined delivery is given up, so that it does not block
- * later events of its ID. */
-static bool is_quarantined(const struct crash_context *c, enum kap_verdict *ret, struct kap_error *err)
+/* --- Attempts --- */
+
+/* Passes all events of the job to a handler with `send_many`, which gives each its own verdict. */
+static void send_batch(struct job *j, struct kap_handler_env *env, struct kap_error *err)
 {
-    if (c->has_delivery && kap_quarantine_check(&c->delivery, err) != KAP_OK) {
-        *ret = KAP_GIVE_UP;
-        return true;
+    KAP_AUTO_FREE struct kap_event **events = KAP_ARRAY(struct kap_event *, j->n);
+    KAP_AUTO_FREE enum kap_verdict *verdicts = KAP_ARRAY(enum kap_verdict, j->n);
+    for (size_t i = 0; i < j->n; i++) {
+        events[i] = prepare_event(j, i, env);
+        verdicts[i] = KAP_RETRY;
     }
-    *ret = KAP_RETRY;
-    return kap_quarantine_check(&c->handler, err) != KAP_OK;
+    j->handler->type->send_many(j->handler->options, env, events, j->n, verdicts, err);
+    for (size_t i = 0; i < j->n; i++) {
+        kap_event_unref(events[i]);
+        j->attempts[i].verdict = verdicts[i];
+    }
 }
 
-/* --- The pool --- */
-
-/* Reports all events as sent without sending them. This replaces the attempt in shadow mode, in which the server must
- * have no effects. */
-static void simulate_send(const struct job *j, const struct kap_handler_env *env, enum kap_verdict *verdicts)
+/* Passes one event for the whole job to its handler. An HTTP handler only builds the job's request, and the verdict
+ * counts if it has not. */
+static enum kap_verdict send_single(struct job *j, struct kap_handler_env *env, struct kap_error *err)
 {
-    for (size_t i = 0; i < j->n; i++)
-        verdicts[i] = KAP_SENT;
-    if (!j->handler->type->sends_event)
-        kap_record_content(env, j->attempts[0].ev->message);
-}
-
-/* Runs a job on a thread of the pool, and finishes it. Called with the lock held, which is released during the
- * attempt. */
-static void run_blocking(struct kap_dispatch *d, struct job *j)
-{
-    kap_unlock(&d->lock);
-    struct kap_handler_env env;
-    struct kap_error err = { 0 };
     const struct kap_handler *h = j->handler;
-    set_env(d, j, &env);
-    KAP_AUTO_FREE enum kap_verdict *verdicts = make_verdicts(j, KAP_RETRY);
+    KAP_AUTO_ARENA struct kap_arena *arena = j->n > 1 ? kap_arena_new_small() : NULL;
+    struct kap_event *ev = make_event_to_send(j, env, arena);
+    enum kap_verdict verdict = KAP_GIVE_UP;
+    if (!h->type->build)
+        verdict = kap_handler_attempt(h->type, h->options, env, ev, err);
+    else if (kap_http_send_new(h->type, h->options, env, ev, &j->dispatch->idle_easy, &j->http, err) == KAP_ENOTFOUND)
+        verdict = KAP_SENT;
+    kap_event_unref(ev);
+    return verdict;
+}
+
+/* Runs the job's handler and sets the verdicts, or has it build the request that will decide them. */
+static void run_handler(struct job *j, struct kap_error *err)
+{
+    const struct kap_handler_type *type = j->handler->type;
+    struct kap_handler_env env;
     struct crash_context context;
+    set_env(j->dispatch, j, &env);
     begin_crash_context(&context, j);
-    if (is_quarantined(&context, &verdicts[0], &err)) {
-        /* No attempt is made. */
-    } else if (kap_is_shadow()) {
-        simulate_send(j, &env, verdicts);
-    } else if (j->n > 1 && h->type->send_many) {
-        struct kap_event **evs = KAP_ARRAY(struct kap_event *, j->n);
-        for (size_t i = 0; i < j->n; i++)
-            evs[i] = prepare_event(j, i, &env);
-        h->type->send_many(h->options, &env, evs, j->n, verdicts, &err);
-        for (size_t i = 0; i < j->n; i++)
-            kap_event_unref(evs[i]);
-        kap_free((void *)evs);
+    if (j->n == 1 && kap_quarantine_check(&context.delivery, err) != KAP_OK) {
+        set_verdicts(j, KAP_GIVE_UP); /* Otherwise it would block the later events of its ID. */
+    } else if (kap_quarantine_check(&context.handler, err) != KAP_OK) {
+        set_verdicts(j, KAP_RETRY);               /* The events of a quarantined handler stay pending. */
+    } else if (!type->build && kap_is_shadow()) { /* In shadow mode the server must have no effects. */
+        set_verdicts(j, KAP_SENT);
+        if (!type->sends_event)
+            kap_record_content(&env, j->attempts[0].ev->message);
+    } else if (!type->build && type->send_many && j->n > 1) {
+        send_batch(j, &env, err);
     } else {
-        KAP_AUTO_ARENA struct kap_arena *arena = j->n > 1 ? kap_arena_new_small() : NULL;
-        struct kap_event *ev = make_event_to_send(j, &env, arena);
-        verdicts[0] = kap_handler_attempt(h->type, h->options, &env, ev, &err);
-        for (size_t i = 1; i < j->n; i++)
-            verdicts[i] = verdicts[0];
-        kap_event_unref(ev);
+        set_verdicts(j, send_single(j, &env, err));
     }
     end_crash_context(&context);
-    kap_lock(&d->lock);
-    d->finishing_threads++;
-    dispatch_release_quota(d, j);
-    if (j->is_send_denied && !j->cleared_ns)
-        dispatch_abort_job(d, j);
-    else
-        dispatch_finish_job(d, j, verdicts, j->is_send_denied && !err.msg[0] ? CUT_OFF_ERROR : err.msg, false);
-    d->finishing_threads--;
 }
 
-void *dispatch_run_pool_thread(void *arg)
+void dispatch_run_blocking(void *job)
 {
-    struct kap_dispatch *d = arg;
-    kap_lock(&d->lock);
-    while (!d->is_stopping) {
-        struct job *j = dispatch_take_job(&d->pool_jobs);
-        if (j) {
-            run_blocking(d, j);
-            continue;
-        }
-        d->idle_threads++;
-        const int rc = kap_cond_wait_for(&d->job_queued, &d->lock, IDLE_S * KAP_S);
-        d->idle_threads--;
-        if (rc == ETIMEDOUT && !d->pool_jobs.first)
-            break;
-    }
-    d->threads--;
-    pthread_cond_broadcast(&d->thread_ended);
-    kap_unlock(&d->lock);
-    return NULL;
+    struct job *j = job;
+    struct kap_error err = { 0 };
+    j->is_send_denied = j->dispatch->is_stopping;
+    if (!j->is_send_denied)
+        run_handler(j, &err);
+    dispatch_finish_job(j->dispatch, j, j->is_send_denied && !err.msg[0] ? CUT_OFF_ERROR : err.msg, false);
 }
 
 /* --- The HTTP thread --- */
 
-/* Keeps the job's libcurl handle for the next request, unless one is kept already. */
-static void keep_handle(struct kap_dispatch *d, struct job *j)
-{
-    if (!d->idle_easy)
-        d->idle_easy = KAP_STEAL(j->http->easy);
-}
-
 bool dispatch_build_request(struct kap_dispatch *d, struct job *j)
 {
-    if (!dispatch_is_due(j)) {
-        finish_all(d, j, KAP_SENT, "", false);
-        return false;
-    }
-    if (!j->handler) {
-        fail_missing_handler(d, j);
-        return false;
-    }
-    struct kap_handler_env env;
+    const struct handler_queue *hq = j->attempts[0].queue->handler_queue;
     struct kap_error err = { 0 };
-    set_env(d, j, &env);
-    struct crash_context context;
-    enum kap_verdict verdict;
-    begin_crash_context(&context, j);
-    if (is_quarantined(&context, &verdict, &err)) {
-        end_crash_context(&context);
-        finish_all(d, j, verdict, err.msg, false);
-        return false;
+    if (!dispatch_is_due(j)) {
+        set_verdicts(j, KAP_SENT);
+    } else if (j->handler) {
+        run_handler(j, &err);
+    } else {
+        set_verdicts(j, KAP_RETRY); /* The handler may still be defined. */
+        kap_fail(&err, KAP_ENOTFOUND, "handler \"%s\" of topic \"%s\" does not exist", hq->handler, hq->topic);
     }
-    KAP_AUTO_ARENA struct kap_arena *arena = j->n > 1 ? kap_arena_new_small() : NULL;
-    struct kap_event *ev = make_event_to_send(j, &env, arena);
-    const enum kap_status status = kap_http_send_new(j->handler->type, j->handler->options, &env, ev, &d->idle_easy,
-                                                     &j->http, &err);
-    kap_event_unref(ev);
-    end_crash_context(&context);
-    if (status != KAP_OK)
-        finish_all(d, j, status == KAP_ENOTFOUND ? KAP_SENT : KAP_GIVE_UP, err.msg, false);
-    return status == KAP_OK;
+    if (j->http)
+        return true;
+    dispatch_finish_job(d, j, err.msg, false);
+    return false;
 }
 
 /* Builds the job's request and starts its transfer. */
@@ -286,15 +216,12 @@ static void start_http_job(struct kap_dispatch *d, struct job *j)
     if (!dispatch_build_request(d, j))
         return;
     if (kap_is_shadow()) {
-        keep_handle(d, j);
-        finish_all(d, j, KAP_SENT, "", true);
+        set_verdicts(j, KAP_SENT);
+        dispatch_finish_job(d, j, "", true);
         return;
     }
     curl_easy_setopt(j->http->easy, CURLOPT_PRIVATE, j);
-    j->next_transfer = d->transfers;
-    if (d->transfers)
-        d->transfers->prev_transfer = j;
-    d->transfers = j;
+    TAILQ_INSERT_HEAD(&d->transfers, j, link);
     curl_multi_add_handle(d->multi, j->http->easy);
 }
 
@@ -302,20 +229,7 @@ static void start_http_job(struct kap_dispatch *d, struct job *j)
 static void end_transfer(struct kap_dispatch *d, struct job *j)
 {
     curl_multi_remove_handle(d->multi, j->http->easy);
-    if (j->prev_transfer)
-        j->prev_transfer->next_transfer = j->next_transfer;
-    else
-        d->transfers = j->next_transfer;
-    if (j->next_transfer)
-        j->next_transfer->prev_transfer = j->prev_transfer;
-}
-
-/* Takes the lock, and ends a job that has sent nothing without counting a failure. */
-static void abort_job(struct kap_dispatch *d, struct job *j)
-{
-    kap_lock(&d->lock);
-    dispatch_abort_job(d, j);
-    kap_unlock(&d->lock);
+    TAILQ_REMOVE(&d->transfers, j, link);
 }
 
 /* Aborts the requests that must not arrive any more, because they were cancelled or this member's lease for sending has
@@ -323,8 +237,8 @@ static void abort_job(struct kap_dispatch *d, struct job *j)
  * host has received continues, and so does one that opens an incident which this attempt has closed. */
 static void abort_obsolete_requests(struct kap_dispatch *d)
 {
-    for (struct job *j = d->transfers, *next; j; j = next) {
-        next = j->next_transfer;
+    for (struct job *j = TAILQ_FIRST(&d->transfers), *next; j; j = next) {
+        next = TAILQ_NEXT(j, link);
         kap_lock(&d->lock);
         const bool is_obsolete = dispatch_is_obsolete(d, j);
         kap_unlock(&d->lock);
@@ -338,19 +252,19 @@ static void abort_obsolete_requests(struct kap_dispatch *d)
             continue;
         }
         end_transfer(d, j);
-        if (was_sent)
-            finish_all(d, j, KAP_RETRY, CUT_OFF_ERROR, false);
-        else
-            abort_job(d, j);
+        j->is_send_denied = true;
+        set_verdicts(j, KAP_RETRY);
+        dispatch_finish_job(d, j, CUT_OFF_ERROR, false);
     }
 }
 
-/* Processes the transfers that libcurl has completed: sends a redirected or amended request again, and finishes the
- * other jobs. */
-static void finish_http_jobs(struct kap_dispatch *d)
+/* Lets libcurl advance the transfers, and processes those that it has completed: sends a redirected or amended request
+ * again, and finishes the other jobs. */
+static void drive_transfers(struct kap_dispatch *d)
 {
-    int nmessages;
+    int nrunning, nmessages;
     const CURLMsg *m;
+    curl_multi_perform(d->multi, &nrunning);
     while ((m = curl_multi_info_read(d->multi, &nmessages))) {
         if (m->msg != CURLMSG_DONE)
             continue;
@@ -364,25 +278,15 @@ static void finish_http_jobs(struct kap_dispatch *d)
             continue;
         }
         end_transfer(d, j);
-        if (j->is_send_denied && !j->cleared_ns) {
-            abort_job(d, j);
-            continue;
-        }
         struct kap_error err = { 0 };
         struct crash_context context;
         begin_crash_context(&context, j);
-        const enum kap_verdict verdict = kap_http_send_evaluate(j->http, j->handler->type, code, &err);
+        set_verdicts(j, kap_http_send_evaluate(j->http, j->handler->type, code, &err));
         end_crash_context(&context);
-        keep_handle(d, j);
-        finish_all(d, j, verdict, err.msg, code == CURLE_OK);
+        if (!d->idle_easy)
+            d->idle_easy = KAP_STEAL(j->http->easy);
+        dispatch_finish_job(d, j, err.msg, code == CURLE_OK);
     }
-}
-
-static void drive_transfers(struct kap_dispatch *d)
-{
-    int running;
-    curl_multi_perform(d->multi, &running);
-    finish_http_jobs(d);
 }
 
 static void await_endpoints(struct kap_dispatch *d, int pause_ms)
@@ -397,13 +301,8 @@ void *dispatch_run_http_thread(void *arg)
     struct kap_dispatch *d = arg;
     struct kap_watched_thread watched = { .name = "the dispatcher", .fatal_s = FATAL_S };
     kap_watched_begin(&watched);
-    for (bool waited = false;; kap_progress_made()) {
+    for (bool waited = false; !d->is_stopping; kap_progress_made()) {
         kap_lock(&d->lock);
-        if (d->is_stopping) {
-            kap_unlock(&d->lock);
-            kap_watched_end(&watched);
-            return NULL;
-        }
         const int pause_ms = dispatch_run_wakeups(d);
         struct job *j = dispatch_take_job(&d->http_jobs);
         const bool has_obsolete = d->has_cancelled_jobs || dispatch_now(d) > atomic_load(&d->lease_ns);
@@ -419,14 +318,6 @@ void *dispatch_run_http_thread(void *arg)
             await_endpoints(d, pause_ms);
         waited = !j && !waited;
     }
-}
-
-void dispatch_free_transfers(struct kap_dispatch *d)
-{
-    while (d->transfers) {
-        struct job *j = d->transfers;
-        end_transfer(d, j);
-        dispatch_free_job(j);
-    }
-    curl_easy_cleanup(d->idle_easy);
+    kap_watched_end(&watched);
+    return NULL;
 }
