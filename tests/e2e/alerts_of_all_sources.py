@@ -26,6 +26,7 @@ def request(member, method, path, body=None):
 
 class Alert:
     """Each subclass is a source, which opens and closes the alert at a member. `topic` also names the alert's schedule."""
+    acknowledged_by = 'ann'
 
     def __init__(self, site, topic, response):
         self.site, self.topic, self.response = site, topic, response
@@ -46,7 +47,7 @@ class Alert:
 
 class Task(Alert):
     def define(self, member):
-        member.define(self.topic, f'''stream|from().measurement('{self.topic}').groupBy('host')
+        member.define(self.topic, f'''stream|from().measurement('{self.topic}').groupBy('host'){'.rare()' * self.site.marks_rare_data}
             |alert().id('{self.id}').crit(lambda: "v" > 1).stateChangesOnly().topic('{self.topic}')''')
 
     def open(self, member):
@@ -90,6 +91,7 @@ class Opsgenie(Alert):
         request(member, 'POST', '/v2/alerts', {'message': self.topic, 'alias': self.topic, 'priority': 'P1', 'responders': [{'name': self.topic}]})
 
     def acknowledge(self, member):
+        self.acknowledged_by = member.login.partition(':')[0] or 'ann'  # A login overrules the name in the request.
         request(member, 'POST', f'/v2/alerts/{self.topic}/acknowledge?identifierType=alias', {'user': 'ann'})
 
     def close(self, member):
@@ -121,10 +123,12 @@ SOURCES = {source.__name__: source for source in Alert.__subclasses__()}
 
 
 class Site:
-    """The members need `config`. It has all addresses, so the definitions contain no port. `read_clock` returns the members' time."""
+    """The members need `config`. It has all addresses, so the definitions contain no port. `read_clock` returns the members' time.
+    `marks_rare_data` keeps the members healthy in a long test, although a task gets only two points. The earliest releases lack `rare()`."""
 
-    def __init__(self, read_clock=time.time, sources=tuple(SOURCES), responses=tuple(RECIPIENTS), has_people=True):
+    def __init__(self, read_clock=time.time, sources=tuple(SOURCES), responses=tuple(RECIPIENTS), has_people=True, marks_rare_data=False):
         self.read_clock, self.sources, self.responses, self.has_people = read_clock, sources, responses, has_people
+        self.marks_rare_data = marks_rare_data
         self.members, self.alerts, self.last_ping = [], [], None
         self.firing = set()  # the expressions for which the store returns a series
         self.received_earlier = {}  # the result of list_levels() for each name, before the site was saved
@@ -208,8 +212,8 @@ class Site:
         """Each member has the open alerts, the acknowledgements, the handovers and the last ping."""
         topics = {alert.topic for alert in self.alerts}
         open_ids = {alert.id for alert in self.alerts if alert.response != 'closed'}
-        people = {'acknowledged': 'ann', 'handed': 'eva'}
-        responses = {alert.id: people[alert.response] for alert in self.alerts if alert.response in people}
+        responses = {alert.id: 'eva' if alert.response == 'handed' else alert.acknowledged_by
+                     for alert in self.alerts if alert.response in ('acknowledged', 'handed')}
         for member in self.members:
             wait_equal(f'the open alerts of {member.hostname}', lambda m=member: open_ids ^ {
                 event['id'] for topic in topics for event in m.get(f'/alerts/topics/{topic}/events?min-level=CRITICAL')['events']}, set())

@@ -32,6 +32,9 @@ from twilio_service import ACCOUNT, NUMBER, TOKEN, Twilio  # noqa: E402
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 # The sinks expect a message for each alert.
 PLAIN_DELIVERY = '[alert]\nsingle-messages = 0\n'
+STRANGER = {'X-Forwarded-For': '192.0.2.1'}  # With the header of a proxy, a local caller is a stranger.
+FIRST_ADMIN = '[auth]\nfirst-admin = "root"\nfirst-admin-password = "a-long-password"\nbcrypt-cost = 4\n'
+LOGIN = 'root:a-long-password'
 SUM = '''dbrp "d"."r"
 stream|from().measurement('m')|cumulativeSum('v')|httpOut('out')'''
 SCRIPT = '''dbrp "d"."r"
@@ -91,6 +94,8 @@ def list_levels(sink):
 
 
 class Upgrade(unittest.TestCase):
+    sender_headers = STRANGER
+
     def begin(self, prepare_member=lambda member: None):
         self.sink = Sink()
         self.addCleanup(self.sink.close)
@@ -177,16 +182,16 @@ class Upgrade(unittest.TestCase):
         restart(old, BUILD)
 
     def replace_members(self, before_stop=lambda member: None):
-        """Data and posted alerts flow all the time, from senders that have no credentials."""
+        """Data and posted alerts flow all the time, from senders that have a token only if the site has logins."""
         members, done = self.cluster.members, threading.Event()
         lines, statuses, posted = [], set(), []
         pager = self.enterContext(contextlib.closing(Sink()))
         members[0].post('/alerts/topics/posted/handlers', {'id': 'pager', 'kind': 'post', 'options': {'url': pager.url}})
 
-        def send_anonymously(member, path, body):
-            """Returns whether the request was accepted. With the header of a proxy, a local sender is a stranger."""
+        def send_from_elsewhere(member, path, body):
+            """Returns whether the request was accepted."""
             with contextlib.suppress(OSError, http.client.HTTPException):
-                statuses.add(status := member.request('POST', path, body, {'X-Forwarded-For': '192.0.2.1'})[0])
+                statuses.add(status := member.request('POST', path, body, self.sender_headers)[0])
                 return status // 100 == 2
             return False
 
@@ -195,7 +200,7 @@ class Upgrade(unittest.TestCase):
             for member in itertools.cycle(members):
                 if done.wait(0.2):
                     return
-                if send_anonymously(member, '/api/v2/alerts', [{'labels': {'alertname': (name := f'p{len(posted)}'), 'topic': 'posted'}}]):
+                if send_from_elsewhere(member, '/api/v2/alerts', [{'labels': {'alertname': (name := f'p{len(posted)}'), 'topic': 'posted'}}]):
                     posted.append(name)
 
         def write(member):
@@ -203,7 +208,7 @@ class Upgrade(unittest.TestCase):
             accepted = 0
             while not done.is_set() or accepted < len(lines):
                 batch = lines[accepted:]
-                if batch and send_anonymously(member, '/kapacitor/v1/write?db=d&rp=r&precision=s', '\n'.join(batch)):
+                if batch and send_from_elsewhere(member, '/kapacitor/v1/write?db=d&rp=r&precision=s', '\n'.join(batch)):
                     accepted += len(batch)
                 time.sleep(0.05)
 
@@ -315,22 +320,34 @@ class Upgrade(unittest.TestCase):
     def test_paging_continues_with_the_new_packaged_file(self):
         self.check_paging_site(replaces_file=True)
 
-    def begin_site(self):
-        site = self.enterContext(contextlib.closing(Site()))
+    def begin_site(self, has_edition=True, has_logins=False):
+        """The manual of 0.7.0 recommends both."""
+        site = self.enterContext(contextlib.closing(Site(marks_rare_data=True)))
 
-        def use_edition(member):
-            member.write_config(PLAIN_DELIVERY + site.config)
-            member.config.write_text('edition = "0.6"\n' + member.config.read_text())  # The manual of 0.7.0 recommends it.
-        self.begin(use_edition)
+        def configure(member):
+            member.write_config(PLAIN_DELIVERY + site.config + FIRST_ADMIN * (has_logins and member is self.cluster.members[0]))
+            text = member.config.read_text()
+            if has_logins:
+                text = text.replace('[http]\n', '[http]\n  auth-enabled = true\n')
+                member.login = LOGIN
+            member.config.write_text('edition = "0.6"\n' * has_edition + text)
+        self.begin(configure)
+        if has_logins:
+            self.give_senders_a_token()
         site.set_up(self.cluster.members)
         return site
+
+    def give_senders_a_token(self):
+        _, output = self.cluster.members[0].client('kapacitor', 'token', 'add', 'senders', '-permission', 'write_points', '-permission', 'post_alerts')
+        self.sender_headers = self.sender_headers | {'Authorization': 'Token ' + re.search(r'kap_\w+', output)[0]}
+        for member in self.cluster.members:
+            wait_equal('the token is accepted', lambda m=member: m.request('POST', '/write?db=d&rp=r', 'other v=1', self.sender_headers)[0], 204)
 
     def find_leader(self):
         wait_one_view(self.cluster.members)
         return next(member for member in self.cluster.members if member.stats('kapacitor_alerts')['leads'])
 
-    def test_alerts_of_all_sources_continue(self):
-        site = self.begin_site()
+    def check_alerts_of_all_sources(self, site):
         first, second, last = self.cluster.members
 
         def use_site(next_member):
@@ -349,6 +366,20 @@ class Upgrade(unittest.TestCase):
         self.replace_members(use_site)
         site.check_states()
         site.end_alerts_and_check_notifications()
+
+    def check_what_strangers_may_do(self, write_status):
+        self.cluster.log_in('')
+        for member in self.cluster.members:
+            self.assertEqual(member.request('POST', '/write?db=d&rp=r', 'other v=1', STRANGER)[0], write_status)
+            self.assertEqual(member.request('GET', '/kapacitor/v1/tasks', None, STRANGER)[0], 401)
+
+    def test_alerts_of_all_sources_continue_with_logins_and_the_edition(self):
+        self.check_alerts_of_all_sources(self.begin_site(has_edition=True, has_logins=True))
+        self.check_what_strangers_may_do(write_status=401)
+
+    def test_alerts_of_all_sources_continue_with_neither(self):
+        self.check_alerts_of_all_sources(self.begin_site(has_edition=False, has_logins=False))
+        self.check_what_strangers_may_do(write_status=204)
 
     def test_members_with_equal_files_do_not_differ_in_their_settings(self):
         """The releases have different defaults. A key that is really different shows that the members have been compared."""
