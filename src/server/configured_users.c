@@ -65,5 +65,6 @@ void kap_configured_users_create(const struct kap_config *config, struct kap_use
     if (!has_admin(config, users))
         kap_log(KAP_LOG_INFO, "auth",
                 "there is no admin yet: to log in from another machine, or from outside this container, run here: "
-                "kapacitor user add NAME -type admin");
+                "kapacitor user add NAME -type admin; if the server does not listen on localhost: kapacitord "
+                "reset-admin NAME, and SIGHUP");
 }

@@ -227,8 +227,10 @@ class Users(Guarded):
             got = (self.ask('GET', '/tasks', user)[0], self.ask('GET', '/config', user)[0],
                    self.ask('POST', '/write?db=d&rp=r', user, 'm v=1 1')[0], self.ask('GET', '/ping', user)[0])
             self.assertEqual(got, want, name)
-            self.refused(403, f'user {name} does not have "read" privilege for API endpoint "/kapacitor/v1/users"', 'GET',
-                         '/users', user)
+            self.refused(403, f'user {name} does not have "read" privilege for API endpoint "/kapacitor/v1/users": this needs an admin',
+                         'GET', '/users', user)
+        self.refused(403, 'user write does not have "read" privilege for API endpoint "/kapacitor/v1/config": this needs the permission config_api',
+                     'GET', '/config', ('write', 'password'))
         self.refused(403, 'user write does not have "delete" privilege for API endpoint "/kapacitor/v1/tasks/x": this needs the permission api',
                      'DELETE', '/tasks/x', ('write', 'password'))
         self.refused(403, 'user none does not have "write" privilege for API endpoint "/kapacitor/v1/loglevel": this needs the permission api',

@@ -15,10 +15,14 @@ enum kap_status kap_host_check(enum kap_host_right has, enum kap_host_right need
     if (has >= needs)
         return KAP_OK;
     if (needs == KAP_HOST_READ)
-        return kap_fail(err, KAP_EDENIED,
-                        "%s reads files of the server: this user lacks the permission file_api or exec_api", what);
-    return kap_fail(err, KAP_EDENIED,
-                    "%s runs programs or writes files of the server: this user lacks the permission exec_api", what);
+        return kap_fail(
+            err, KAP_EDENIED,
+            "%s reads files of the server: log in as an admin, or as a user with the permission file_api or exec_api",
+            what);
+    return kap_fail(
+        err, KAP_EDENIED,
+        "%s runs programs or writes files of the server: log in as an admin, or as a user with the permission exec_api",
+        what);
 }
 
 /* Returns the trimmed value of the string property of `object` whose key is `option`, or "" if there is none. */

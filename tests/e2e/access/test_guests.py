@@ -149,6 +149,18 @@ class Owner(Site):
         self.server.client('kapacitor', 'token', 'delete', 'telegraf')
         self.assertEqual(self.get_status('owner', *WRITE, {'Authorization': f'Token {token}'}), 401)
 
+    def test_a_server_that_does_not_listen_on_localhost_names_another_way_to_an_admin(self):
+        self.start()
+        self.server.stop()
+        self.server.config.write_text(self.server.config.read_text().replace(f'":{self.server.http}"', f'"{ELSEWHERE}:{self.server.http}"'))
+        self.server.http_host = ELSEWHERE
+        self.server.start()
+        self.assertIn('kapacitord reset-admin NAME', self.server.request('POST', f'{API}/users', ADMIN)[1])
+        reset = subprocess.run([BUILD / 'cmd/kapacitord', 'reset-admin', '-config', self.server.config, 'root'], capture_output=True, text=True, check=True)
+        self.server.kill(signal.SIGHUP)
+        self.server.login = 'root:' + re.search('[0-9a-f]{32}', reset.stdout)[0]
+        wait_for('the admin can log in', lambda: self.server.get('/users'))
+
     def test_a_proxy_is_a_stranger_and_a_browser_is_not(self):
         self.start()
         for header in 'X-Forwarded-For', 'Forwarded', 'X-Real-IP', 'Via':
@@ -270,6 +282,7 @@ class Anonymous(Site):
             self.assertEqual(status, expected, (method, path, text))
             self.assertNotIn(KEY, text)
         self.assertIn(KEY, self.server.get('/tasks/paging')['script'])
+        self.assertIn('log in as an admin', self.call('stranger', 'POST', f'{API}/tasks', make_task('log', PLAIN + ".log('/dev/null')"))[1])
 
     def test_a_sender_is_asked_to_repeat_until_the_file_has_opened_the_site(self):
         self.start('auth-enabled = false\n')

@@ -306,7 +306,7 @@ static bool may_call(const struct kap_request *rq, const struct caller *c)
            ((route & KAP_FOR_API) && has & KAP_PERMIT_READ && only_reads(rq));
 }
 
-/* Returns the end of a refusal, which names the least permission for the route. It is empty if only admins have one. */
+/* Returns the end of a refusal, which names the least permission for the route. */
 static const char *explain_missing_permission(struct kap_request *rq)
 {
     const unsigned route = kap_request_flags(rq);
@@ -314,9 +314,12 @@ static const char *explain_missing_permission(struct kap_request *rq)
         return ": this needs the permission write_points";
     if (route & KAP_FOR_SENDERS)
         return ": this needs the permission post_alerts";
-    if (!(route & KAP_FOR_API))
-        return "";
-    return only_reads(rq) ? ": this needs the permission read_api" : ": this needs the permission api";
+    if (route & KAP_FOR_API)
+        return only_reads(rq) ? ": this needs the permission read_api" : ": this needs the permission api";
+    if (route & KAP_FOR_CONFIG)
+        return ": this needs the permission config_api";
+    return route & (KAP_FOR_ANYBODY | KAP_FOR_USERS | KAP_FOR_ACCOUNTS) ? ": this needs any permission"
+                                                                        : ": this needs an admin";
 }
 
 /* Responds with 403 and a message that says what the caller lacks. */
@@ -405,7 +408,9 @@ static const char *explain_refusal(const struct kap_auth *a, struct kap_request 
     return has_admin ? why
                      : kap_arena_printf(arena,
                                         "%s: this site has no admin yet, so only the owner of the server's machine may "
-                                        "use it; create one there with `sudo kapacitor user add NAME -type admin`",
+                                        "use it; create one there with `sudo kapacitor user add NAME -type admin`. "
+                                        "If the server does not listen on localhost, run `sudo kapacitord reset-admin "
+                                        "NAME` instead, and send the server SIGHUP",
                                         why);
 }
 
