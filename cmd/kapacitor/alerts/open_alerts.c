@@ -1,27 +1,19 @@
-/* The command `kapacitor alert`, which acts on the alerts of the whole cluster through the member that -url names.
- * `list` lists open alerts. `ack` acknowledges alerts, `unack` withdraws that, `escalate` escalates them, and `end`
- * ends them. `retire` is in retire.c, and `raise` and `route` are in routes.c. `why` explains who was notified of an
- * alert. `end-links` revokes all links in notifications that acknowledge or silence an alert without a login.
+/* The commands `kapacitor alert` and `kapacitor incident`: their flags, the choice of the subcommand, and the actions
+ * that people take on alerts. `ack` acknowledges alerts, `unack` withdraws that, `escalate` escalates them, and `end`
+ * ends them. `end-links` revokes all links in notifications that acknowledge or silence an alert without a login.
  *
- * Each subcommand calls the API below /alerts, and its function returns the exit code. `report` is in report.c, and
- * `incidents` in incidents.c. In the server's responses, a "receiver" is a handler that an alert is routed to. */
+ * The other subcommands are in list.c, why.c, retire.c, routes.c, report.c and incidents.c. Each calls the API below
+ * /alerts of the member that -url names, and its function returns the exit code. */
 #include "alerts/alert_names.h"
-#include "base/time/clock.h"
-#include "base/time/duration.h"
-#include "base/time/gotime.h"
-#include "base/encoding/json_member.h"
-#include "base/memory/mem.h"
-#include "base/text/printable.h"
-#include "client/output/table.h"
 #include "alerts/incidents.h"
+#include "alerts/list.h"
 #include "alerts/report.h"
 #include "alerts/retire.h"
 #include "alerts/routes.h"
-#include "alerts/state/lifecycle/no_data.h"
-#include "alerts/state/lifecycle/succession.h"
 #include "alerts/state/listing/filter.h"
-
-#include <unistd.h>
+#include "alerts/why.h"
+#include "base/encoding/json_member.h"
+#include "base/time/duration.h"
 
 /* The values of the flags. Each is NULL if the flag is not given. `by` is required for `ack` if the server has no
  * authentication. */
@@ -58,17 +50,6 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
-/* Warns if the terms of the filter contradict each other, as host=db1 and host=db2 do. */
-static void warn_of_impossible_filter(struct kap_str text)
-{
-    KAP_AUTO_BUF struct kap_buf mistake = { 0 };
-    struct kap_alert_filter *filter = NULL;
-    struct kap_error err;
-    if (kap_alert_filter_new(text, &filter, &err) == KAP_OK && kap_alert_filter_describe_mistake(filter, &mistake))
-        fprintf(stderr, "warning: %s\n", mistake.p);
-    kap_alert_filter_free(filter);
-}
-
 /* Warns if an age for -no-data is given in a way that has no effect. */
 static void warn_of_ignored_age(char **words, size_t n)
 {
@@ -91,106 +72,11 @@ static void write_filter(char **words, size_t n, struct kap_buf *filter)
         kap_buf_addf(filter, "%s%s", filter->n ? " " : "", words[i]);
 }
 
-/* Returns the member `named_key` of the object if it has one and the output is a terminal. Scripts, which read from a
- * pipe, get the member `key`, which has IDs in place of names. */
-static const char *choose_text(const json_t *object, const char *named_key, const char *key)
+static int list_alerts(struct kap_client *c, char **words, size_t n)
 {
-    return kap_json_get_cstr(object, isatty(STDOUT_FILENO) && json_object_get(object, named_key) ? named_key : key);
-}
-
-/* Returns the text that stands for the alert in a list. `names` is from kap_alerts_fetch_names(). */
-static const char *get_label(const json_t *names, const json_t *alert)
-{
-    const char *id = kap_json_get_cstr(alert, "id"),
-               *name = kap_json_get_cstr(json_object_get(alert, "identity"), "name");
-    if (json_object_get(alert, "ended"))
-        return names && *name ? name : id;
-    return kap_alerts_get_name(names, kap_json_get_cstr(alert, "topic"), id, id);
-}
-
-/* Returns whether the alert's row has a name as its `label`, to which the message would add nothing. */
-static bool repeats_name(const json_t *alert, const char *label)
-{
-    const struct kap_str id = kap_json_get_str(alert, "id"), message = kap_json_get_str(alert, "message");
-    return !kap_str_is(id, label) && (kap_str_eq(message, id) || kap_str_has_prefix(kap_str(label), message));
-}
-
-/* Returns the alert's message with a note if it has no data. A default message is followed by the value and the limit,
- * except in the server's own alerts, which have advice. The message of an open-ended alert is followed by its subject,
- * unless that or `label`, which is the name or ID in its row, has it. The caller frees the result. */
-static char *format_message(const json_t *alert, const char *label)
-{
-    const char *subject = kap_json_get_cstr(json_object_get(json_object_get(alert, "identity"), "subject"), "value");
-    KAP_AUTO_BUF struct kap_buf time = { 0 }, text = { 0 };
-    const char *since = kap_json_get_cstr(alert, "no-data-since"), *summary = kap_json_get_cstr(alert, "summary");
-    const char *condition = kap_json_get_cstr(alert, "condition");
-    if (*since)
-        kap_buf_addf(&text, "(no data since %s) ", kap_command_shorten_time(since, &time));
-    const json_t *handover = json_object_get(alert, "handover");
-    const char *repeated = kap_json_get_cstr(alert, "last-repeated");
-    if (handover)
-        kap_buf_addf(&text, "(handed to %s by %s) ", kap_json_get_cstr(handover, "to"),
-                     kap_json_get_cstr(handover, "by"));
-    if (*repeated)
-        kap_buf_addf(&text, "(repeated %s) ", kap_command_shorten_time(repeated, &time));
-    if (json_is_true(json_object_get(alert, "expired")))
-        kap_buf_adds(&text, "(no longer reported) ");
-    kap_buf_adds(&text, repeats_name(alert, label) ? "" : kap_json_get_cstr(alert, "message"));
-    if (json_object_get(alert, "origin") && !strstr(label, subject) &&
-        !strstr(kap_json_get_cstr(alert, "message"), subject))
-        kap_buf_addf(&text, " (%s)", subject);
-    if (*summary && !json_object_get(alert, "advice"))
-        kap_buf_addf(&text, " (%s%s%s)", summary, *condition ? "; " : "", condition);
-    return kap_strdup(kap_buf_str(&text).p);
-}
-
-/* Lists the alerts that match the filter made of `words`. `incident` is the ID of their incident, or NULL for all. */
-static int list_alerts(struct kap_client *c, const char *incident, char **words, size_t n)
-{
-    KAP_AUTO_BUF struct kap_buf filter = { 0 }, since = { 0 }, out = { 0 };
-    struct kap_error err;
-    json_t *all = NULL, *alert;
-    size_t i, total;
+    KAP_AUTO_BUF struct kap_buf filter = { 0 };
     write_filter(words, n, &filter);
-    const struct kap_alert_search search = { filter.p, incident ? KAP_OPEN_STATES ",ended" : state, incident };
-    if (kap_alerts_fetch(c, search, &all, &total, &err) != KAP_OK)
-        return kap_program_report_error(&err);
-    if (total == 0)
-        warn_of_impossible_filter(kap_buf_str(&filter));
-    if (kap_command_json)
-        return kap_command_print_json(all);
-    json_auto_t *names = kap_alerts_fetch_names(c);
-    bool has_only_ids = true;
-    json_array_foreach(all, i, alert)
-    {
-        has_only_ids &= kap_str_is(kap_json_get_str(alert, "id"), get_label(names, alert));
-    }
-    const struct kap_text_column columns[] = {
-        { .title = "Topic" }, { .title = has_only_ids ? "ID" : "Alert" },
-        { .title = "Level" }, { .title = "Since" },
-        { .title = "By" },    { .title = "Message" },
-    };
-    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
-    json_array_foreach(all, i, alert)
-    {
-        const char *label = get_label(names, alert);
-        KAP_AUTO_FREE char *message = format_message(alert, label);
-        const json_t *who = json_object_get(alert, "by");
-        const char *const cells[] = { kap_json_get_cstr(alert, "topic"),
-                                      label,
-                                      kap_json_get_cstr(alert, "level"),
-                                      kap_command_shorten_time(kap_json_get_cstr(alert, "level-since"), &since),
-                                      kap_json_get_cstr(who, "name"),
-                                      message };
-        kap_text_table_add_row(t, cells);
-    }
-    kap_text_table_print(t, &out);
-    kap_text_table_free(t);
-    if (json_array_size(all) < total)
-        kap_buf_addf(&out, "These are %zu of %zu alerts: the list has changed while it was read.\n",
-                     json_array_size(all), total);
-    json_decref(all);
-    return kap_command_print(&out);
+    return kap_alerts_print_list(c, (struct kap_alert_search){ .filter = filter.p, .states = state });
 }
 
 /* Ends the listed alerts by the route that responders may call, which serves only alerts that were raised by hand or
@@ -337,121 +223,6 @@ static int end_alerts_without_data(struct kap_client *c, char **words, size_t n)
     return kap_command_print(&out);
 }
 
-/* Appends a line that ends with a text from the server. A sender or a user may have written that, so its control
- * characters are escaped. */
-static void add_line(struct kap_buf *out, const char *start, const char *text)
-{
-    kap_buf_adds(out, start);
-    kap_add_printable(out, kap_str(text));
-    kap_buf_addc(out, '\n');
-}
-
-/* Appends the alert's message if it gives a decision of the server. That of a recovery without a point is "ID:
- * REASON". */
-static void add_decision(const json_t *response, struct kap_buf *out)
-{
-    KAP_AUTO_FREE char *prefix = kap_asprintf("%s: ", kap_json_get_cstr(response, "id"));
-    const char *message = kap_json_get_cstr(response, "message");
-    const bool has_ended = kap_str_is(kap_json_get_str(response, "level"), "OK");
-    if (has_ended ? kap_str_has_prefix(kap_str(message), kap_str(prefix)) || strstr(message, KAP_NO_ROWS_NOTE)
-                  : strstr(message, KAP_TAKEOVER_NOTE) != NULL)
-        add_line(out, "", message);
-}
-
-/* Appends the endpoint's last response if the delivery to the receiver was refused or is being retried. The response is
- * looked up in the dead letters (the permanently failed deliveries) or in the pending deliveries. */
-static void add_endpoint_response(struct kap_client *c, const json_t *receiver, const json_t *event,
-                                  struct kap_buf *out)
-{
-    const struct kap_str result = kap_json_get_str(receiver, "result");
-    const char *name = kap_str_is(result, "refused") ? "dead-letters" : "deliveries", *response = "";
-    KAP_AUTO_BUF struct kap_buf path = { 0 };
-    json_t *list = NULL, *one;
-    size_t i;
-    kap_buf_addf(&path, "/alerts/%s", name);
-    if ((!kap_str_is(result, "refused") && !kap_str_is(result, "retrying")) ||
-        kap_client_call_json(c, "GET", path.p, NULL, &list, NULL) != KAP_OK)
-        return;
-    json_array_foreach(json_object_get(list, name), i, one)
-    {
-        if (json_equal(json_object_get(one, "event"), event) && kap_json_get_str(one, "error").n &&
-            json_equal(json_object_get(one, "topic"), json_object_get(receiver, "topic")) &&
-            json_equal(json_object_get(one, "handler"), json_object_get(receiver, "handler")))
-            response = kap_json_get_cstr(one, "error");
-    }
-    kap_buf_addf(out, "%s%s", *response ? ": " : "", response);
-    json_decref(list);
-}
-
-/* Prints for each handler when it was sent the alert's state, or why it was not. With -at, this is for the state at
- * that past time. */
-static int explain_notifications(struct kap_client *c, const char *topic, const char *id)
-{
-    static const struct kap_text_column columns[] = {
-        { "Topic", 0, false, false },  { "Handler", 0, false, false },     { "Kind", 0, false, false },
-        { "Result", 0, false, false }, { "When or why", 0, false, false },
-    };
-    KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
-    struct kap_error err;
-    json_t *response, *receiver;
-    size_t i;
-    kap_buf_adds(&path, "/alerts/why/");
-    kap_client_escape(&path, topic);
-    kap_buf_addc(&path, '/');
-    kap_client_escape(&path, id);
-    if (at) {
-        int64_t at_ns;
-        if (kap_program_parse_time("at", at, kap_clock_wall(&kap_clock_system), &at_ns, &err) != KAP_OK)
-            return kap_program_report_error(&err);
-        kap_buf_adds(&path, "?at=");
-        kap_time_rfc3339nano(&path, at_ns);
-    }
-    if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
-        return kap_program_report_error(&err);
-    if (kap_command_json)
-        return kap_command_print_json(response);
-    KAP_AUTO_BUF struct kap_buf when = { 0 };
-    const char *muted_by = kap_json_get_cstr(response, "held-by");
-    kap_buf_addf(&out, "%s since %s", kap_json_get_cstr(response, "level"),
-                 kap_command_shorten_time(kap_json_get_cstr(response, "level-since"), &when));
-    add_line(&out, *muted_by ? ", held back by " : "", muted_by);
-    if (*kap_json_get_cstr(response, "end-held-by"))
-        add_line(&out, "Its end is held back: ", kap_json_get_cstr(response, "end-held-by"));
-    if (*kap_json_get_cstr(response, "no-data-since"))
-        kap_buf_addf(&out, "It has had no data since %s, and stays open until its data return or you end it.\n",
-                     kap_command_shorten_time(kap_json_get_cstr(response, "no-data-since"), &when));
-    if (json_is_true(json_object_get(response, "expired")))
-        kap_buf_adds(&out, "It has expired, because its sender no longer reports it. The problem may still exist.\n");
-    add_decision(response, &out);
-    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
-    json_array_foreach(json_object_get(response, "receivers"), i, receiver)
-    {
-        const bool has_time = *kap_command_shorten_time(kap_json_get_cstr(receiver, "time"), &when);
-        add_endpoint_response(c, receiver, json_object_get(response, "id"), &when);
-        const char *const cells[] = { kap_json_get_cstr(receiver, "topic"),
-                                      choose_text(receiver, "handler-name", "handler"),
-                                      kap_json_get_cstr(receiver, "kind"), kap_json_get_cstr(receiver, "result"),
-                                      has_time ? kap_buf_str(&when).p
-                                               : choose_text(receiver, "named-reason", "reason") };
-        kap_text_table_add_row(t, cells);
-    }
-    kap_text_table_print(t, &out);
-    kap_text_table_free(t);
-    json_decref(response);
-    return kap_command_print(&out);
-}
-
-static int explain_named_alert(struct kap_client *c, char *name)
-{
-    json_auto_t *alerts = json_array();
-    json_auto_t *incidents = json_array();
-    const int code = kap_alerts_resolve_short_name(c, name, alerts, incidents);
-    const json_t *alert = json_array_get(alerts, 0);
-    if (!alert)
-        return code ? code : kap_command_usage_error("Must specify one of the alerts that 'incident show' lists");
-    return explain_notifications(c, kap_json_get_cstr(alert, "topic"), kap_json_get_cstr(alert, "id"));
-}
-
 /* Invalidates all action links, which are the signed links in notifications that acknowledge or silence an alert
  * without a login. */
 static int revoke_action_links(struct kap_client *c)
@@ -481,7 +252,7 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
         return kap_command_usage_error(
             "Only 'alert raise' has -level and -details; a filter is written level=critical");
     if (n > 0 && strcmp(args[0], "list") == 0)
-        return list_alerts(c, NULL, args + 1, n - 1);
+        return list_alerts(c, args + 1, n - 1);
     if (n > 1 && (strcmp(args[0], "ack") == 0 || strcmp(args[0], "take") == 0))
         return change_alerts(c, "/alerts/take", args + 1, n - 1);
     if (n > 1 && (strcmp(args[0], "unack") == 0 || strcmp(args[0], "release") == 0))
@@ -495,7 +266,7 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
     if (n > 1 && strcmp(args[0], "retire") == 0)
         return kap_alerts_retire(c, args + 1, n - 1, (struct kap_retire_flags){ by, ack_duration, dry_run, no_data });
     if (n == 2 && strcmp(args[0], "why") == 0)
-        return explain_named_alert(c, args[1]);
+        return kap_alerts_explain(c, args[1], at);
     if (n > 2 && strcmp(args[0], "why") == 0)
         return kap_command_usage_error("Must specify ALERT and no further argument; put a name with spaces in quotes");
     if (n > 1 && strcmp(args[0], "route") == 0)
@@ -516,7 +287,10 @@ static int show_incident(struct kap_client *c, const char *id)
     struct kap_error err;
     if (kap_alerts_probe_incident(c, id, &err) != KAP_OK)
         return kap_program_report_error(&err);
-    return list_alerts(c, id, NULL, 0);
+    KAP_AUTO_BUF struct kap_buf filter = { 0 };
+    write_filter(NULL, 0, &filter);
+    return kap_alerts_print_list(
+        c, (struct kap_alert_search){ .filter = filter.p, .states = KAP_OPEN_STATES ",ended", .incident = id });
 }
 
 static int run_incident(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
