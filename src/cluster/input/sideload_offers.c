@@ -1,5 +1,5 @@
-/* Implements sideload_offers.h with the call SIDELOAD_OFFER of net/rpc/rpc.proto. Members that do not respond have no
- * say. */
+/* Implements sideload_offers.h with the call SIDELOAD_OFFER of net/rpc/rpc.proto. A member's *offer* is the values of
+ * `sideload` that it proposes for a starting node. Members that do not respond have no say. */
 #include "cluster/input/sideload_offers.h"
 
 #include "base/encoding/pb.h"

@@ -2,6 +2,7 @@
  * without an operator. These files implement it:
  * - member_join.c: the rules, and the side of a server that asks to be added.
  * - member_seeds.c: finding out which server responds at each address.
+ * - member_join_status.c: telling operators why servers have not joined.
  * - member_joiners.c: the side of a server that adds others.
  *
  * A seed is an address in [cluster] join. In a round, this server sends a WHO call (who are you?) to the seeds and

@@ -1,12 +1,10 @@
-/* Finds out which servers run at the seeds, the addresses in [cluster] join. In each round, this server sends them a
- * WHO call (who are you?). A response gives the server's ID, its cluster, and whether it has definitions. member_join.c
- * uses the results to choose a server to join, and explains the rules. This file also ranks the servers, and describes
- * for operators why they are not one cluster.
+/* Finds out which servers run at the seeds, the addresses in [cluster] join, and ranks them. In each round, this server
+ * sends them a WHO call (who are you?). A response gives the server's ID, its cluster, and whether it has definitions.
+ * member_join.c uses the results to choose a server to join, and explains the rules. A "copy" is another process with
+ * this server's ID.
  *
- * member_join_impl.h describes the join_*() functions, which begin a round, and classify and rank the seeds.
- * member_impl.h describes the members_join_*() functions, which make and take in responses to WHO. member.h describes
- * the kap_members_*() functions, which report the status and the problems. A "copy" is another process with this
- * server's ID. */
+ * member_join_impl.h describes the join_*() functions, and member_impl.h the members_join_*() functions, which make and
+ * take in responses to WHO. */
 #include "protocol/members/member_join_impl.h"
 
 /* --- Describing and ranking servers --- */
@@ -36,6 +34,14 @@ bool join_is_self(const struct kap_members *m, const struct join_seed *p)
 {
     return kap_str_is(m->self.rpc_address, p->address) ||
            (p->has_responded && !p->is_copy && strcmp(p->id, m->self.id) == 0);
+}
+
+bool join_has_other_seeds(const struct kap_members *m)
+{
+    for (size_t i = 0; i < m->join->n; i++)
+        if (!join_is_self(m, &m->join->seeds[i]))
+            return true;
+    return false;
 }
 
 bool join_is_outsider(const struct kap_members *m, const struct join_seed *p)
@@ -170,81 +176,4 @@ void members_join_on_seed_response(struct kap_members *m, const struct pending_c
         p->outside_since_ns = j->now_ns;
     if (--j->npending == 0)
         join_end_round(m);
-}
-
-/* --- Status and problems --- */
-
-bool join_has_other_seeds(const struct kap_members *m)
-{
-    for (size_t i = 0; i < m->join->n; i++)
-        if (!join_is_self(m, &m->join->seeds[i]))
-            return true;
-    return false;
-}
-
-bool kap_members_is_joining(const struct kap_members *m, int64_t now_ns)
-{
-    const struct join *j = m->join;
-    return m->n == 1 && (!j->started_ns || now_ns - j->started_ns < JOIN_SETTLE_NS) && join_has_other_seeds(m);
-}
-
-/* Appends why the server at a seed is not in our cluster, and what the operator can do. */
-static void describe_outsider(const struct kap_members *m, const struct join_seed *p, struct kap_buf *out)
-{
-    kap_buf_addf(out, "%s is in [cluster] join, but not in this cluster: ", p->address);
-    if (p->has_removed_us)
-        kap_buf_addf(out,
-                     "this server was removed from its cluster; 'kapacitor member add %.*s' there adds it "
-                     "again",
-                     KAP_STR_ARG(m->self.rpc_address));
-    else if (m->n > 1 && p->nmembers > 1)
-        kap_buf_addf(out,
-                     "it is in cluster %s with %u members, and each cluster sends every alert; remove the members "
-                     "there ('kapacitor member remove'), then add them here ('kapacitor member add')",
-                     p->cluster_id, p->nmembers);
-    else
-        kap_buf_adds(out, p->refusal ? p->refusal : "it has not joined yet");
-}
-
-/* Returns true if the cluster at this seed is reported for another seed. A cluster with several seeds is reported once:
- * for the first one with a refusal, or else the first one. */
-static bool is_reported_elsewhere(const struct join *j, const struct join_seed *p)
-{
-    for (const struct join_seed *q = j->seeds; q < j->seeds + j->n; q++)
-        if (q->has_responded && q->outside_since_ns && strcmp(q->cluster_id, p->cluster_id) == 0 &&
-            (!q->refusal == !p->refusal ? q < p : q->refusal != NULL))
-            return true;
-    return false;
-}
-
-void kap_members_each_join_problem(const struct kap_members *m, int64_t now_ns,
-                                   void (*fn)(void *ctx, const char *text, bool may_pass), void *ctx)
-{
-    const struct join *j = m->join;
-    KAP_AUTO_BUF struct kap_buf silent = { 0 };
-    bool has_any_response = false;
-    for (size_t i = 0; i < j->n; i++) {
-        const struct join_seed *p = &j->seeds[i];
-        if (join_is_self(m, p))
-            continue;
-        has_any_response = has_any_response || p->has_responded;
-        if (p->has_responded && p->is_copy && p->nmembers > 1) {
-            KAP_AUTO_FREE char *text = kap_asprintf(
-                "%s runs as this member too: stop the copy, and delete its data folder", p->address);
-            fn(ctx, text, false);
-        }
-        if (!p->has_responded)
-            kap_buf_addf(&silent, "%s%s (%s)", silent.n ? ", " : "", p->address,
-                         p->failure ? p->failure : "not asked yet");
-        if (!join_is_outsider(m, p) || !p->outside_since_ns || is_reported_elsewhere(j, p))
-            continue;
-        KAP_AUTO_BUF struct kap_buf text = { 0 };
-        describe_outsider(m, p, &text);
-        fn(ctx, text.p, now_ns - p->outside_since_ns < JOIN_SETTLE_NS);
-    }
-    if (m->n > 1 || has_any_response || silent.n == 0)
-        return;
-    KAP_AUTO_FREE char *text = kap_asprintf(
-        "this server is alone: nobody answers at the other addresses of [cluster] join: %s", silent.p);
-    fn(ctx, text, kap_members_is_joining(m, now_ns));
 }

@@ -5,6 +5,7 @@ sources += files(
     'member_addresses.c',
     'member_call.c',
     'member_join.c',
+    'member_join_status.c',
     'member_joiners.c',
     'member_replacement.c',
     'member_seeds.c',
