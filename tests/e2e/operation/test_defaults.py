@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""The default settings, files with outdated keys, and the commands that read the settings of a site.
-
-usage: test_defaults.py BUILD
-"""
+"""The default settings, files with outdated keys, and the commands that read the settings of a site."""
 import contextlib
 import json
 import os
@@ -15,9 +11,7 @@ import time
 import tomllib
 import unittest
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE))
-from cluster import ROOT, Cluster, Sink, wait_equal  # noqa: E402
+from cluster import ROOT, Cluster, Sink, wait_equal
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 OUTDATED = '''edition = "0.6"
