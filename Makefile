@@ -5,7 +5,8 @@
 #   check-all   what CI runs: `make check`, then `make check-rest` with sanitizers, linters, browsers and other servers
 #            `make check STRICT=1` is another name for it
 #   soak     the long forms, fresh seeds, fuzzing, ThreadSanitizer (hours)
-#            tests/steps.py lists the steps of these three; `scripts/run-tests --help` says how to run some of them
+#   soak-release   its form for a release, with fewer seeds and without the tests of check-all (planned for 100 minutes)
+#            tests/steps.py lists the steps of these four; `scripts/run-tests --help` says how to run some of them
 #   build    the release build in build/release         bench   the benchmarks
 #   bench-check   instruction counts of fixed work against the committed ones
 #   fuzz     the fuzz targets, FUZZ_SECONDS each (15)   lint, docs (generated pages, screenshots), format
@@ -44,7 +45,7 @@ PLAIN = build/forge-plain
 export PATH := $(CURDIR)/$(FORGE)/bin:$(PATH)
 endif
 
-.PHONY: run check test check-all check-short check-rest soak build debug bench bench-check fuzz lint docs format install dist deb clean
+.PHONY: run check test check-all check-short check-rest soak soak-release build debug bench bench-check fuzz lint docs format install dist deb clean
 .PHONY: setup setup-conda setup-check setup-all setup-soak
 .NOTPARALLEL:
 .DEFAULT_GOAL := build
@@ -105,8 +106,8 @@ check-short: setup-check $(PLAIN)/has-tests
 	@scripts/run-tests check $(DEBUG) $(PLAIN)
 check-rest: bench-check $(PLAIN)/has-tests $(PLAIN)/has-test-tools $(DEBUG)/build.ninja
 	@STRICT=1 scripts/run-tests check-rest $(DEBUG) $(PLAIN)
-soak: setup-soak debug $(RELEASE)/has-test-tools $(ASSERTIONS)/build.ninja
-	@scripts/run-tests soak $(DEBUG) $(RELEASE) $(if $(filter-out 0,$(CONTINUE)),--continue)
+soak soak-release: setup-soak debug $(RELEASE)/has-test-tools $(ASSERTIONS)/has-test-tools
+	@scripts/run-tests $@ $(DEBUG) $(RELEASE) $(if $(filter-out 0,$(CONTINUE)),--continue)
 
 # With REFERENCE, the kapacitord of Kapacitor 1.5.7, it writes bench/RESULTS.md.
 bench: build $(if $(REFERENCE),setup-soak)

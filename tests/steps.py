@@ -1,15 +1,16 @@
-"""The steps of `make check`, `make check-rest` and `make soak`. scripts/run-tests runs them.
+"""The steps of `make check`, `make check-rest`, `make soak` and `make soak-release`. scripts/run-tests runs them.
 
-The two checks use fixed seeds, so that a rare fault does not stop an unrelated change. `make soak` uses fresh ones.
+The two checks use fixed seeds, so that a rare fault does not stop an unrelated change. The soaks use fresh ones.
 """
 import enum
+import functools
 import json
 import os
 import pathlib
 import subprocess
 import sys
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from guarantees import read_guarantees
 
@@ -34,6 +35,7 @@ JUDGED = {'rig.balancer': '1 --untimed', 'rig.subscription': '4 --untimed', 'rig
 # This case runs by itself, because it fails if a pause is longer than the manual promises.
 TIMED = {'rig.failover': 'failover'}
 QUIET_FILES = ('scenarios',)  # They use only the build without sanitizers.
+SEEDED_FILES = ('apply', 'time', 'groups', 'convergence')  # A soak gives these end-to-end tests its seed.
 
 
 class Load(enum.Enum):
@@ -76,19 +78,25 @@ def choose_load(part: str) -> Load:
     return Load.QUIET if part.split('.')[0] in QUIET_FILES else Load.WAITS
 
 
-def end_to_end(b: Builds, variables: str, of_file: dict[str, str]) -> list[Step]:
-    """One step for each part that tests/e2e/parts.py finds, the longest first. `of_file` has further variables."""
-    known = json.loads(DURATIONS.read_text())
-    parts = json.loads(subprocess.run(['env', variables, PYTHON, HERE / 'e2e/parts.py', 'list', b.debug], stdout=subprocess.PIPE,
+@functools.cache
+def list_parts(build: str, variables: str) -> list[dict[str, Any]]:
+    """Returns the parts that tests/e2e/parts.py finds with these variables, the longest first."""
+    known: dict[str, int] = json.loads(DURATIONS.read_text())
+    parts = json.loads(subprocess.run(['env', variables, PYTHON, HERE / 'e2e/parts.py', 'list', build], stdout=subprocess.PIPE,
                                       check=True).stdout)
-    parts.sort(key=lambda part: -known.get(f'e2e/{part["name"]}', SECONDS_PER_TEST * part['tests']))
+    return sorted(parts, key=lambda part: -known.get(f'e2e/{part["name"]}', SECONDS_PER_TEST * len(part['tests'])))
+
+
+def end_to_end(b: Builds, variables: str, of_file: dict[str, str], has_sanitizers: bool = True) -> list[Step]:
+    """One step for each part. `of_file` has further variables."""
+    checking_step, checking_build = (DEBUG, b.debug) if has_sanitizers else (ASSERTIONS, ASSERTIONS)
     steps = []
-    for part in parts:
+    for part in list_parts(b.debug, variables):
         file = part['name'].split('.')[0]
         load = choose_load(part['name'])
-        first = b.debug if load is Load.WAITS else b.release
+        first = checking_build if load is Load.WAITS else b.release
         second = b.release if part['release'] else first
-        needs = tuple(name for name, build in ((DEBUG, b.debug), (RELEASE, b.release)) if build in (first, second))
+        needs = tuple(name for name, build in ((checking_step, checking_build), (RELEASE, b.release)) if build in (first, second))
         command = [variables, of_file.get(file), 'scripts/isolate' * ('namespaces' in part['features']),
                    f'{PYTHON} tests/e2e/parts.py run {first} {second} {part["name"]}']
         steps.append(Step(f'e2e/{part["name"]}', load, ' '.join(filter(None, command)), needs, features=tuple(part['features'])))
@@ -154,12 +162,12 @@ def list_remaining_steps(b: Builds, seed: int) -> list[Step]:
             *end_to_end(b, 'KAP_SEED=1', {})]
 
 
-def split_simulations(seed: int) -> dict[str, str]:
-    """10,000 seeds take a simulator up to three hours, so each thousand is a step. The first one also has the scenarios."""
+def split_simulations(seed: int, pieces: int, seeds: int) -> dict[str, str]:
+    """1,000 seeds take a simulator up to 20 minutes, so each piece of `seeds` is a step. The first one also has the scenarios."""
     seeded_tests = dict.fromkeys([*SIMULATORS, 'faults'], 'random_*') | {'delivery': '*_runs', 'membership': 'after_any_faults_*'}
-    return {f'sim/{name}.{piece}': f'KAP_SOAK=1 KAP_SEED={seed + 1000 * piece} KAP_SEEDS=1000 {ASSERTIONS}/tests/sim/sim_{name}'
+    return {f'sim/{name}.{piece}': f'KAP_SOAK=1 KAP_SEED={seed + seeds * piece} KAP_SEEDS={seeds} {ASSERTIONS}/tests/sim/sim_{name}'
                                    + (f" '{tests}'" if piece else '')
-            for piece in range(10) for name, tests in seeded_tests.items()}
+            for piece in range(pieces) for name, tests in seeded_tests.items()}
 
 
 def list_current_peer_steps(b: Builds) -> list[Step]:
@@ -199,9 +207,13 @@ def list_arm_steps() -> list[Step]:
                      for name, command in commands.items())]
 
 
+def list_judge_steps(judged: dict[str, str]) -> list[Step]:
+    return [Step(f'judges/{name}', Load.QUIET, f'{JUDGE} {name.split(".")[0]} {ASSERTIONS} {cases} --jobs 2', (ASSERTIONS,))
+            for name, cases in judged.items()]
+
+
 def soak(b: Builds, seed: int) -> list[Step]:
-    long_forms = {'oncall': 'ESCALATIONS=1000', 'elastic': 'ELASTIC_ROUNDS=10', 'apply': f'KAP_SEED={seed}', 'time': f'KAP_SEED={seed}',
-                  'groups': f'KAP_SEED={seed}', 'convergence': f'KAP_SEED={seed}'}
+    long_forms = {'oncall': 'ESCALATIONS=1000', 'elastic': 'ELASTIC_ROUNDS=10'} | dict.fromkeys(SEEDED_FILES, f'KAP_SEED={seed}')
     computing = {'instructions': f'bench/check {b.release}',
                  'determinism': f'{b.release}/bench/determinism',
                  'churn': f'{b.release}/tests/soak/soak_churn 1000000',
@@ -210,7 +222,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
                  'sim/sanitizers': f'meson test -C {b.debug} --no-rebuild --print-errorlogs --suite sim --num-processes 1 '
                                    '--timeout-multiplier 8',
                  'fuzz': 'scripts/fuzz build/fuzz "${FUZZ_SECONDS:-60}"',
-                 **split_simulations(seed)}
+                 **split_simulations(seed, pieces=10, seeds=1000)}
     waiting = {'unit': 'KAP_SOAK=1 ' + make_unit_command(b.debug, '--no-suite sim'),
                'golden': f'KAP_SOAK=1 scripts/run-golden {b.release}',
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
@@ -252,11 +264,46 @@ def soak(b: Builds, seed: int) -> list[Step]:
             Step('threads/unit', Load.WAITS, 'scripts/check-threads build/tsan tests', ('build/threads',)),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} {seed}..{seed + 4} --influxdb'),
             Step('threads/busy', Load.WAITS, f'{JUDGE} busy build/tsan {seed}..{seed + 2} --influxdb', ('build/threads',)),
-            *(Step(f'judges/{name}', Load.QUIET, f'{JUDGE} {name.split(".")[0]} {ASSERTIONS} {cases} --jobs 2', (ASSERTIONS,))
-              for name, cases in judged.items()),
+            *list_judge_steps(judged),
             Step('threads/walk-through', Load.ALONE, 'scripts/check-threads build/tsan cluster', ('build/threads',)),
             *(Step(name, Load.ALONE, command, (RELEASE, ASSERTIONS)) for name, command in alone.items()),
             Step('overloaded-site', Load.ALONE, f'bench/capacity {b.release} overload https handshakes', (RELEASE,), features=('root',))]
 
 
-MODES: dict[str, Callable[[Builds, int], list[Step]]] = {'check': list_short_steps, 'check-rest': list_remaining_steps, 'soak': soak}
+def list_soak_only_parts(b: Builds, seed: int) -> list[Step]:
+    """The end-to-end parts with a seed, or with a test that `make check-all` leaves out. Without sanitizers, more of them can run at once."""
+    def list_tests(part: dict[str, Any]) -> set[tuple[str, str]]:
+        return {(part['name'].split('.')[0], test) for test in part['tests']}
+
+    checked = {(file, test) for part in list_parts(b.debug, 'KAP_SOAK=') for file, test in list_tests(part) if file not in SEEDED_FILES}
+    chosen = {f'e2e/{part["name"]}' for part in list_parts(b.debug, 'KAP_SOAK=1') if list_tests(part) - checked}
+    steps = end_to_end(b, 'KAP_SOAK=1', dict.fromkeys(SEEDED_FILES, f'KAP_SEED={seed}'), has_sanitizers=False)
+    return [step for step in steps if step.name in chosen]
+
+
+def list_release_steps(b: Builds, seed: int) -> list[Step]:
+    """The steps of `make soak-release`, which has 100 minutes on two cores. It has fewer seeds than `make soak`, and no benchmarks,
+    packages or other processors."""
+    def make_seeds(count: int) -> str:
+        return f'{seed}..{seed + count - 1}'
+
+    whole = {step.name: step for step in soak(b, seed)}
+    computing = {'moving-states': f'KAP_SEED={seed} KAP_SEEDS=200 {b.debug}/tests/unit/test_engine_moving',
+                 'alert-table': f'KAP_SEED={seed} KAP_SEEDS=1000 {b.debug}/tests/unit/test_state_model',
+                 'fuzz': 'scripts/fuzz build/fuzz 10',
+                 **split_simulations(seed, pieces=1, seeds=200)}
+    judged = {'twin': make_seeds(6), 'twin.table': f'{make_seeds(4)} --table', 'twin.disorder': f'{make_seeds(6)} --disorder',
+              'rig': make_seeds(4), 'cells': make_seeds(2), 'year.single': make_seeds(2), 'night.oncall': make_seeds(4),
+              'night.calls': f'{make_seeds(2)} --calls', 'night.restarts': f'{make_seeds(2)} --without oncall',
+              'night.single': f'{make_seeds(2)} --members 1'}
+    return [*(whole[name] for name in (RELEASE, ASSERTIONS, 'build/threads', 'determinism')),
+            *(Step(name, Load.COMPUTES, command, (RELEASE, ASSERTIONS)) for name, command in computing.items()),
+            *list_judge_steps(judged),
+            *(whole[name] for name in ('upgrade', 'previous-manual', 'golden', 'stalls.0')),
+            Step('threads/busy', Load.WAITS, f'{JUDGE} busy build/tsan {seed} --influxdb', ('build/threads',), slots=2),
+            *list_soak_only_parts(b, seed),
+            *(whole[name] for name in ('threads/walk-through', 'million', 'overload'))]
+
+
+MODES: dict[str, Callable[[Builds, int], list[Step]]] = {'check': list_short_steps, 'check-rest': list_remaining_steps, 'soak': soak,
+                                                         'soak-release': list_release_steps}

@@ -73,7 +73,7 @@ def list_parts(debug: str) -> None:
         for part, tests in parts_of(module):
             case, test = tests[0].split('.')
             features = get_features(getattr(module, case), test)
-            found.append({'name': f'{name}.{part}', 'tests': len(tests), 'release': release, 'features': features})
+            found.append({'name': f'{name}.{part}', 'tests': tests, 'release': release, 'features': features})
     print(json.dumps(found))
 
 
