@@ -49,5 +49,29 @@ class Bursts(unittest.TestCase):
             self.assertEqual([(d.event['id'], d.event['level']) for d in sink.all()], [('web1', 'CRITICAL')])
 
 
+class EndedAlerts(unittest.TestCase):
+    def test_the_last_window_reopens_an_alert_only_with_newer_points_or_a_higher_level(self):
+        def list_levels():
+            return {host: [d.event['level'] for d in sink.all() if d.event['id'] == host] for host in ('dead', 'newer', 'worse')}
+        sink = Sink()
+        self.addCleanup(sink.close)
+        server, = self.enterContext(Cluster(BUILD, ('single',))).start().members
+        server.post('/alerts/topics/t/handlers', {'id': 'h', 'kind': 'post', 'options': {'url': sink.url}})
+        server.define('load', """stream|from().groupBy('host')|window().period(5s).every(5s)|max('v')
+            |alert().id('{{ .Tags.host }}').warn(lambda: "max" > 5).crit(lambda: "max" > 9).topic('t')""")
+        wait_for('the task runs', lambda: 'load' in server.running())
+        now = time.time_ns()
+        server.write(''.join(f'm,host={host} v=7 {now - 6 * 10**9}\nm,host={host} v={v} {now - 10**9}\n'
+                             for host, v in (('dead', 7), ('newer', 7), ('worse', 10))))
+        wait_equal('the alerts', list_levels, dict.fromkeys(('dead', 'newer', 'worse'), ['WARNING']))
+        time.sleep(1)  # Arrivals are recorded in whole seconds.
+        server.client('kapacitor', 'alert', 'end', 't/dead', 't/newer', 't/worse')
+        server.write(f'm,host=newer v=7 {now}')
+        wait_equal('the windows close', lambda: server.get('/tasks/load')['stats']['node-stats']['alert4']['collected'], 6, 90)
+        wait_delivered([server])
+        wait_equal('the events', list_levels,
+                   {'dead': ['WARNING', 'OK'], 'newer': ['WARNING', 'OK', 'WARNING'], 'worse': ['WARNING', 'OK', 'CRITICAL']})
+
+
 if __name__ == '__main__':
     unittest.main(argv=sys.argv[:1] + sys.argv[2:], verbosity=2)

@@ -418,8 +418,9 @@ bool alert_stays_silent(const struct kap_node *n, const struct state *s, const s
 bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                         struct kap_alert_verdict *v, bool is_batch);
 /* Sets the ID to OK if the alert table has ended its alert, as it does at a user's request. Call it before a message is
- * evaluated. */
-void alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
+ * evaluated. Returns true, and leaves that to a later message, if the data of this one had arrived before the end, as
+ * those of a window that closes after its host has died. Such a message is news only at a higher level. */
+bool alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                             int64_t time_ns);
 /* Returns true if any event ID of the group has an open alert. */
 bool alert_has_open(void *state, void *gs, struct kap_group *kg);

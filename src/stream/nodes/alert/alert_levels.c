@@ -628,13 +628,22 @@ bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, co
 
 /* --- Alerts that end without an event of the node --- */
 
-void alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
+/* Returns whether the data of the present message had arrived before the alert table made this recovery. The recovery's
+ * time is that of the clock, unless the alert's latest event was dated later. */
+static bool precedes_end(const struct kap_node *n, const struct alerted *a, const struct latest_event *end)
+{
+    const int64_t arrival_s = n->instance->arrival_s;
+    return arrival_s && end->time_ns - 1 > a->last_ns && (arrival_s + 1) * KAP_S <= end->time_ns &&
+           end->time_ns <= kap_node_now(n);
+}
+
+bool alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                             int64_t time_ns)
 {
     struct kap_str id;
     if (g->kind != ALERTED || g->event_level == KAP_LEVEL_OK || !s->table_ends ||
         g->alerted->seen_ends == *s->table_ends)
-        return;
+        return false;
     struct alerted *a = g->alerted;
     const uint32_t ends = *s->table_ends;
     const struct latest_event known = alert_event_id(n, s, sub, &id) ? find_latest_event(n, s, sub->group, id)
@@ -646,15 +655,19 @@ void alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g
     const bool is_reopened = is_among_ends && kap_node_has_replicas(n) && known.level != KAP_LEVEL_OK &&
                              get_alert_begin(&known) > a->first_ns;
     if (is_reopened && known.time_ns > time_ns)
-        return;
+        return false;
+    const bool is_ended = known.level == KAP_LEVEL_OK && known.time_ns > a->last_ns && !is_raised_since(n, &known);
+    if (is_ended && precedes_end(n, a, &known))
+        return true;
     a->seen_ends = ends;
     if (is_reopened)
         adopt_event(s, g, &known);
-    if (known.level != KAP_LEVEL_OK || known.time_ns <= a->last_ns || is_raised_since(n, &known))
-        return;
-    add_level(s, a, KAP_LEVEL_OK);
-    g->event_level = KAP_LEVEL_OK;
-    a->was_ended = true;
+    if (is_ended) {
+        add_level(s, a, KAP_LEVEL_OK);
+        g->event_level = KAP_LEVEL_OK;
+        a->was_ended = true;
+    }
+    return false;
 }
 
 /* Raises the time in `ctx` to that of the state's latest event, if its alert is open. */

@@ -168,8 +168,10 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
                            const struct kap_point *p)
 {
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
-    alert_follow_table_end(n, s, g, sub, p->time_ns);
+    const bool precedes_end = alert_follow_table_end(n, s, g, sub, p->time_ns);
     const enum level_certainty certainty = alert_evaluate_level(n, s, p, g, &v.level);
+    if (precedes_end && v.level <= g->event_level)
+        return;
     const bool is_ignored = certainty == LEVEL_UNKNOWN && (!s->cfg->recovers_on_error || continues_previous(g, p));
     if (certainty == LEVEL_CERTAIN && is_overtaken_recovery(n, g, &v)) {
         g->alerted->data.is_renewal_due = true;
@@ -348,9 +350,9 @@ static void evaluate_batch(struct kap_node *n, struct state *s, struct group *g)
     if (!alert_select_id(n, s, g, &sub, b->time_ns) || s->batch.n == 0 || is_outdated(g, b->time_ns))
         return;
     struct kap_alert_verdict v = { 0 };
-    alert_follow_table_end(n, s, g, &sub, b->time_ns);
+    const bool precedes_end = alert_follow_table_end(n, s, g, &sub, b->time_ns);
     const struct kap_point *chosen = find_batch_level(n, s, g, &v.level);
-    if (!chosen)
+    if (!chosen || (precedes_end && v.level <= g->event_level))
         return;
     v.time_ns = s->cfg->all || v.level == KAP_LEVEL_OK ? b->time_ns : chosen->time_ns;
     if (is_skipped(n, s, &sub, v.time_ns) || is_verdict_ignored(n, s, g, sub.group, &v, b->time_ns))
