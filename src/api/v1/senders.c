@@ -191,9 +191,10 @@ void kap_api_submit_annotation(const struct kap_api *api, struct kap_request *rq
 
 /* --- The limits of posted alerts --- */
 
-void kap_api_cut_posted(struct kap_request *rq, json_t *alert, enum kap_memory_pressure pressure)
+void kap_api_cut_posted(struct kap_request *rq, json_t *alert, enum kap_memory_pressure pressure,
+                        struct kap_used_labels *used)
 {
-    if (!kap_posted_alert_cut(alert, pressure != KAP_MEMORY_AMPLE))
+    if (!kap_posted_alert_cut(alert, pressure != KAP_MEMORY_AMPLE, used))
         return;
     const struct kap_str sender = name_sender(rq, json_object_get(alert, "labels"));
     kap_problem_raise(
@@ -218,7 +219,11 @@ enum kap_status kap_api_submit_ping(const struct kap_api *api, struct kap_reques
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     struct kap_heartbeat_status status;
-    if (!kap_topics_get_heartbeat(api->topics, name, &status))
+    const bool may_be_loading = *api->is_setting_up;
+    const bool is_declared = kap_topics_get_heartbeat(api->topics, name, &status);
+    if (!is_declared && may_be_loading)
+        return kap_fail(err, KAP_ESTATE, "this server applies its configuration");
+    if (!is_declared)
         return kap_fail(err, KAP_ENOTFOUND, "there is no heartbeat \"%.*s\": declare it first",
                         KAP_STR_ARG(kap_utf8_cut(name, 200)));
     const struct kap_ping ping = kap_request_read_ping(rq);

@@ -75,6 +75,23 @@ class Connections(Site):
         self.expect_page('Backup')
 
 
+class Writes(Site):
+    def test_a_writer_that_keeps_exceeding_the_limit_pages_and_hides_no_dead_host(self):
+        def write_all(hosts):
+            self.server.write('\n'.join(f'm,host={host} v=1' for host in hosts))
+            self.assertEqual(self.server.request('POST', '/write?db=machine', too_large)[0], 413)
+        too_large = 'm,host=large v=1\n' * 1000
+        edit_config(self.server, '[http]\n', '[http]\nmax-write-size = 10000\n')
+        self.start()
+        self.scene.define('dead', '''stream|from().measurement('m').groupBy('host')
+                                     |deadman(0.0, 5s).id('{{ index .Tags "host" }}').stateChangesOnly().topic('alertmanager')''')
+        self.assertEqual(self.server.request('POST', '/write?db=once', too_large)[0], 413)
+        wait_for('the problem pages', lambda: write_all(['lives', 'dies']) or self.scene.list_levels('WritesRefused', {'database': 'machine'}), 60)
+        problem, = self.scene.list_problems('WritesRefused')
+        self.assertRegex(json.dumps(problem), r'127.0.0.1 to database machine are too large.*max-write-size.*the limit is 10000 bytes')
+        wait_equal('the dead host', lambda: write_all(['lives']) or [d.event['id'] for d in self.pages.all()], ['dies'], 30)
+
+
 class Memory(Site):
     def test_alerts_that_are_too_large_are_cut_and_page(self):
         self.start()
@@ -91,6 +108,21 @@ class Memory(Site):
         self.assertEqual(len(self.scene.list_problems('TextsCut')), 1)
         self.post(*({'labels': dict(reversed(alert['labels'].items())), 'endsAt': '2020-01-01T00:00:00Z'} for alert in alerts))
         wait_equal('the same labels end them', self.list_alerts, [])
+
+    def test_the_labels_that_route_an_alert_survive_the_cut(self):
+        self.start()
+        payments = self.scene.open_sink()
+        self.server.post('/alerts/topics/shop/handlers', {'id': 'pay', 'kind': 'post', 'match': 'service=payments', 'options': {'url': payments.url}})
+        many = {f'a{i}': 'x' for i in range(1100)}
+        alert = {'labels': many | {'alertname': 'Posted', 'topic': 'shop', 'service': 'payments'}}
+        self.assertEqual(self.post(alert)[0], 200)
+        for alias, members in {'details': {'details': many | {'service': 'payments'}},
+                               'tags': {'tags': [f'{name}:x' for name in many] + ['service:payments']}}.items():
+            body = {'message': alias, 'alias': alias, 'responders': [{'name': 'shop'}]} | members
+            self.assertEqual(self.server.request('POST', '/v2/alerts', body)[0], 202)
+        wait_equal('the pages', lambda: sorted(d.event['id'][:12] for d in payments.all()), ['Posted{a0="x', 'opsgenie:det', 'opsgenie:tag'])
+        self.post(alert | {'endsAt': '2020-01-01T00:00:00Z'})
+        wait_equal('the same labels end it', lambda: [d.event['level'] for d in payments.all()], ['CRITICAL'] * 3 + ['OK'])
 
     def test_a_storm_loses_its_texts_and_then_its_alerts_but_others_can_still_page(self):
         def make_alert(number, **members):
