@@ -66,6 +66,12 @@ bool lead_deliver(struct kap_replog *replog, struct pending_delivery *delivery)
     struct kap_replog_event *ev = &delivery->event->ev;
     if (!pending_decode(replog, delivery->event))
         return false;
+    /* No task raises a repetition again after a kill, so only the stored state would show the missing members that it
+     * may have arrived after their own deliveries. */
+    if (ev->is_repetition && view_has_missing_peers(replog)) {
+        store_through(replog, delivery->event);
+        store_soon(replog);
+    }
     delivery_start(replog, delivery, 0);
     ev->accepted_ns = delivery->event->accepted_at;
     ev->failures = delivery->failures;

@@ -461,6 +461,30 @@ TEST(a_group_notices_a_lost_message_when_its_others_have_ended)
     play_seed(22001595, (struct site_options){ .is_harsh = true });
 }
 
+/* One part of an alert has sent its recovery and returns, while another part has ended with an older page. */
+TEST(a_page_from_before_a_recovery_does_not_stand_for_an_open_alert)
+{
+    play_seed(62001631, (struct site_options){ .is_harsh = true });
+}
+
+/* One side has listed the alert. The other has acknowledged it, and delivers an old "resolved" after the merge. */
+TEST(a_group_is_firing_for_an_alert_that_only_one_side_has_acknowledged)
+{
+    play_seed(62001114, (struct site_options){ .is_harsh = true });
+}
+
+/* A member is killed just after it has paged for an alert whose recovery the other side has sent. */
+TEST(a_page_of_a_member_that_was_killed_gets_its_recovery)
+{
+    play_seed(62002237, (struct site_options){ .is_harsh = true });
+}
+
+/* The leader accepts a joining member's event for only some of its handlers. */
+TEST(a_request_that_is_lost_during_a_merge_is_noticed_at_once)
+{
+    play_seed(62005319, (struct site_options){ .is_harsh = true });
+}
+
 int main(int argc, char **argv)
 {
     if (argc > 1)

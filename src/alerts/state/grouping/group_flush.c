@@ -142,7 +142,9 @@ static void assign_role(struct flush *f, size_t i)
     kap_reconcile_done(&v);
     f->roles[i] = role;
     f->counts[role]++;
-    f->has_news |= role == ACKNOWLEDGED ? m->entry->is_due_again
+    /* An acknowledged alert causes a message only if the destination may have lost it since it was listed. */
+    const bool may_be_lost = kap_nflog_is_open(m->entry) && kap_nflog_is_uncertain(m->entry);
+    f->has_news |= role == ACKNOWLEDGED ? m->entry->is_due_again || may_be_lost
                                         : (role == FIRING || role == ENDED) && kap_group_member_has_news(m);
     f->may_be_closed |= f->is_pinned && role == ENDED && m->entry->is_due_again;
     /* The service still has an acknowledgement that has ended here, until a message has replaced the incident. */

@@ -467,7 +467,7 @@ static void wake_lost_members(const struct kap_due_group *due)
     if (!driver->has_pending || driver->has_pending(driver->ctx, due->name))
         return;
     for (const struct kap_slot_member *m = due->members; m < due->members + due->n; m++)
-        if (kap_nflog_is_pending(m->entry) && m->entry->queued_ns < due->ts->table.inherited_until_ns)
+        if (kap_nflog_is_pending(m->entry) && m->entry->queued_ns <= due->ts->table.inherited_until_ns)
             kap_row_set_timer(due->ts, m->alert, 0);
 }
 

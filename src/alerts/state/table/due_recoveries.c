@@ -21,14 +21,17 @@ static struct kap_active_alert *find_part_with_contact(struct kap_reconcile *v, 
     return NULL;
 }
 
-/* Leaves the contact's page to a part that is still open, so that the person gets the recovery from the last one. */
+/* Leaves the contact's page to a part that is still open, so that the person gets the recovery from the last one.
+ * A page that an earlier recovery of that part may have followed does not stand for it. */
 static void pass_page_on(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_active_alert *part)
 {
     struct kap_nflog_entry *theirs = kap_nflog_find(part, r->handler, r->destination.address);
     if (!theirs)
         theirs = kap_nflog_add(part, r->handler, r->destination);
     const unsigned levels = kap_nflog_get_open_levels(theirs) | kap_nflog_get_open_levels(r);
-    if (!kap_nflog_is_open(theirs) && !kap_nflog_is_pending(theirs))
+    const bool may_be_outdated = theirs->result && theirs->requested_level == KAP_LEVEL_OK &&
+                                 (theirs->queued_ns > r->queued_ns || kap_nflog_is_uncertain(theirs));
+    if (!kap_nflog_is_open(theirs) && !kap_nflog_is_pending(theirs) && !may_be_outdated)
         kap_nflog_copy(theirs, r);
     else if (kap_nflog_is_uncertain(r))
         kap_nflog_make_due_again(theirs);

@@ -62,12 +62,12 @@ struct kap_nflog_entry *kap_nflog_find_for_event(const struct kap_active_alert *
     return o ? find_for_result(o, &(struct kap_notification_result){ .handler = handler, .tag = tag }) : NULL;
 }
 
-/* Returns whether the row has a pending notification from before the latest change of the leader or merge. The driver
- * knows only whether the row has any deliveries, so the loss of one shows when all others have ended. */
+/* Returns whether the row has a pending notification from before or during the latest change of the leader or merge.
+ * The driver knows only whether the row has any deliveries, so the loss of one shows when all others have ended. */
 static bool may_have_lost_delivery(const struct kap_topics *ts, const struct kap_active_alert *o)
 {
     for (size_t i = 0; i < o->nflog_count; i++)
-        if (kap_nflog_is_pending(&o->nflog[i]) && o->nflog[i].queued_ns < ts->table.inherited_until_ns)
+        if (kap_nflog_is_pending(&o->nflog[i]) && o->nflog[i].queued_ns <= ts->table.inherited_until_ns)
             return true;
     return false;
 }
