@@ -111,7 +111,7 @@ soak: setup-soak debug $(RELEASE)/has-test-tools $(ASSERTIONS)/build.ninja
 # With REFERENCE, the kapacitord of Kapacitor 1.5.7, it writes bench/RESULTS.md.
 bench: build $(if $(REFERENCE),setup-soak)
 	@scripts/compile $(RELEASE)
-	@bench/run $(RELEASE) $(if $(REFERENCE),--reference "$(REFERENCE)") $(if $(filter-out 0,$(CONTINUE)),--continue)
+	@$(if $(REFERENCE),bench/with-peers) bench/run $(RELEASE) $(if $(REFERENCE),--reference "$(REFERENCE)") $(if $(filter-out 0,$(CONTINUE)),--continue)
 bench-check: setup-all $(RELEASE)/build.ninja
 	@scripts/compile $(RELEASE) cmd/kapacitord bench/bench-parse bench/bench-tasks
 	@bench/check $(RELEASE)

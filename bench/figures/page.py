@@ -4,7 +4,8 @@ from collections.abc import Callable
 from typing import Any
 
 from . import capacity
-from .tables import Cell, format_ratio, format_table
+from .parts import POSTING_PARTS
+from .tables import Cell, format_cell, format_ratio, format_table
 from .workloads import FIGURES
 
 Figures = dict[str, Any]
@@ -84,6 +85,28 @@ The stacks do different work. This server runs TICKscripts on three members. Eac
 queries, and evaluates its rules every 10 s, which is part of its delay. The table above has the delays of three nodes.
 
 {table}'''
+
+
+def render_scraping(evaluators: Figures) -> str:
+    titles = {'prometheus': 'Prometheus', 'on-scraper': 'this, on that Prometheus', 'on-copy': 'this, on its copy by remote write'}
+    table = compare_columns({title: evaluators[name] for name, title in titles.items()}, {
+        'alerts': 'alerts', 'lost': 'lost', 'false alerts': 'false alerts',
+        'median delay': 'from a failure to its notification: median, s', 'longest delay': 'longest, s'})
+    return f'''A Prometheus scrapes the hosts every 10 s, and copies its samples to a second one. All three evaluate one rule file every 10 s, and this server has
+its default settings. The delay of Prometheus ends when it posts the alert, so that of an Alertmanager would add to it.
+
+{table}'''
+
+
+def render_posting(*sites: list[Figures]) -> str:
+    titles = {'steady_s': 'processor s for posting, reposting and listing', 'all_s': 'with the start, the silences and the recoveries',
+              'mib': 'peak resident MiB', 'post_bytes': 'bytes written for a new alert', 'repost_bytes': 'for an unchanged repost'}
+    headings = [f'`{ours["site"]}`: {ours["silences"]:,} silences' for ours, _ in sites]
+    rows = ([title, *(f'{format_cell(ours[key])}; {format_cell(theirs[key])}' for ours, theirs in sites)] for key, title in titles.items())
+    return f'''Both servers get {sites[0][0]['alerts']:,} alerts for one route, behind HTTPS and a login ([method](README.md#beside-alertmanager)).
+Each cell has the figure of this server, and then that of Alertmanager, which keeps its alerts only in memory.
+
+{format_table(['', *headings], rows)}'''
 
 
 def render_workloads(servers: Figures) -> str:
@@ -167,6 +190,8 @@ def render_page(results: Figures) -> str:
         '## Beside Prometheus and VictoriaMetrics',
         '### Faults', render_parts(render_faults, 'faults'),
         '### Cost', render_parts(render_cost, 'cost'),
+        '### Delay of a rule file', render_parts(render_scraping, 'scraping'),
+        '## Beside Alertmanager', render_parts(render_posting, *POSTING_PARTS),
         '## Synthetic workloads', render_parts(render_workloads, 'workloads'),
         '## Three members', render_parts(render_cluster, 'cluster'),
         '## Copying to InfluxDB', render_parts(render_copying, 'copying'),

@@ -16,6 +16,7 @@ DISK_MINUTES = '2..32'  # Checkpoints are minutes apart, so a shorter time would
 WORKLOADS = {.25: 'ingest,threshold_nopersist,window_mean,eval_chain,join', 1: 'alert_storm,window_memory,alert_latency'}
 COST_STACKS = 'kapacitor,prometheus,victoria'  # Two cores have no room for the three further Prometheus of rule-files.
 SIGNS_OF_OVERLOAD = {'falsely dead', 'no response'}  # among the findings of the judge
+POSTING_PARTS = [f'posting-{site}' for site in ('plain', 'host', 'all-labels', 'alternatives')]
 COPIED_POINTS = 500_000
 FIRST_ROUNDS = 50  # seconds in which the sites of point-cost create their series
 HEAD_START = 90  # seconds. The faults then end before the measured minutes of the sites.
@@ -49,6 +50,11 @@ def measure_copying(options: Namespace) -> dict[str, Any]:
     return {'points': COPIED_POINTS, **found}
 
 
+def measure_posting(part: str, options: Namespace) -> Any:
+    site = part.removeprefix('posting-')
+    return [{'site': site, **server} for server in run_program('growth/alertmanager', options.build, site, within_minutes=10)[site]]
+
+
 def measure_capacity(part: str, options: Namespace) -> Any:
     """The findings of the previous release are published with its figures."""
     previous = ['--previous', options.previous] if options.previous else []
@@ -65,6 +71,8 @@ STAGES: list[Stage] = [
     {'faults': lambda options: run_program('peers/run', options.build, 'faults', within_minutes=16)['faults'],
      'site': lambda options: measure_site(COMPARED_HOSTS, COMPARED_DISK_MINUTES, options.build, options.reference)},
     {'cost': lambda options: run_program('peers/run', options.build, 'cost', '--stacks', COST_STACKS, within_minutes=11)['cost']},
+    {'scraping': lambda options: run_program('peers/scraping', options.build, within_minutes=6),
+     **{part: partial(measure_posting, part) for part in POSTING_PARTS}},
     {'workloads': measure_workloads},
     {'cluster': lambda options: run_program('cluster', options.build, 'latency', 'file', 'http', 'points', '--runs', 1, within_minutes=5)},
     {'copying': measure_copying},
@@ -73,7 +81,7 @@ STAGES: list[Stage] = [
     {'overload': partial(measure_capacity, 'overload')},  # It needs a quiet machine, so it comes last.
 ]
 PARTS = [name for stage in (SIZING, *STAGES) for name in stage]
-OWN_PARTS = 'faults', 'cost', 'cluster', *CAPACITY_PARTS  # They can be measured alone, and need no Kapacitor 1.5.7.
+OWN_PARTS = 'faults', 'cost', 'scraping', *POSTING_PARTS, 'cluster', *CAPACITY_PARTS  # They can be measured alone, and need no Kapacitor 1.5.7.
 
 
 def choose_delay(name: str, together: list[str]) -> int:

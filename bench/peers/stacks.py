@@ -25,11 +25,11 @@ def save(path: Path, content: object) -> Path:
     return path
 
 
-def save_shared_rules(folder: Path) -> Path:
+def save_shared_rules(folder: Path, **group_settings: object) -> Path:
     """All nodes get one path, as in a real deployment. Prometheus and vmalert derive the moment of a group's evaluation from the
     path, so with several paths the replicas would take turns, and alert sooner."""
     path = folder.parent / 'rules.yml'
-    return path if path.exists() else save(path, workload.rule_file())
+    return path if path.exists() else save(path, workload.rule_file(workload.INTERVAL * 1000, **group_settings))
 
 
 def make_prometheus_command(node: int, folder: Path, config: object) -> list[str]:
@@ -89,8 +89,8 @@ class Victoria(WithAlertmanager):
         return {'victoria-metrics': ['victoria-metrics', f'-httpListenAddr={address(node)}:8428', f'-storageDataPath={folder}/vm',
                                      '-search.latencyOffset=1s'],
                 'vmalert': ['sh', '-c', 'until curl -sf "$0/health"; do sleep 0.2; done; exec "$@"', url,
-                            'vmalert', f'-httpListenAddr={address(node)}:8880', f'-rule={save_shared_rules(folder)}',
-                            f'-datasource.url={url}', '-datasource.queryTimeAlignment=false', f'-remoteRead.url={url}',
+                            'vmalert', f'-httpListenAddr={address(node)}:8880', f'-rule={save_shared_rules(folder, eval_alignment=False)}',
+                            f'-datasource.url={url}', '-rule.evalDelay=1s', f'-remoteRead.url={url}',
                             f'-remoteWrite.url={url}', '-remoteWrite.flushInterval=1s', '-rule.resendDelay=1m',
                             *(f'-notifier.url=http://{address(n)}:9093' for n in self.nodes)],
                 'alertmanager': self.alertmanager(node, folder)}
