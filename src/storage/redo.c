@@ -174,6 +174,8 @@ void kap_redo_switch_file(struct kap_redo *r)
     (void)kap_redo_sync(r);
     r->turn++;
     r->at = 0;
+    /* A burst leaves folios of up to 2 MiB in the page cache, and each small write would mark a whole one as dirty. */
+    (void)posix_fadvise(r->fds[r->turn & 1], 0, 0, POSIX_FADV_DONTNEED);
     kap_buf_done(&r->out); /* Free the buffer, which a burst may have made large. */
 }
 

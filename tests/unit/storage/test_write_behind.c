@@ -440,6 +440,45 @@ TEST_WITH(test_a_damaged_log_loses_only_the_damaged_block, make_test_dir, drop_t
     close(fd);
 }
 
+/* Returns the bytes that the kernel has charged to this thread for the pages that it has changed. */
+static size_t read_written_bytes(void)
+{
+    static const char key[] = "\nwrite_bytes:";
+    char text[512] = "";
+    const int fd = open("/proc/thread-self/io", O_RDONLY);
+    if (fd < 0)
+        return 0;
+    assert_true(read(fd, text, sizeof text - 1) > 0);
+    close(fd);
+    const char *found = strstr(text, key);
+    return found ? strtoul(found + strlen(key), NULL, 10) : 0;
+}
+
+/* This can fail only on a file system with large folios. */
+TEST_WITH(test_small_writes_after_a_burst_dirty_single_pages, make_test_dir, drop_test_dir)
+{
+    enum { BURST_BYTES = 4 << 20, SMALL_BYTES = 3000, WRITES = 50 };
+    static const char *const sql[] = { "x" };
+    KAP_AUTO_FREE char *path = test_path("log"), *bytes = kap_calloc(BURST_BYTES, 1);
+    const struct kap_db_value burst = kap_db_blob(kap_strn(bytes, BURST_BYTES)),
+                              small = kap_db_blob(kap_strn(bytes, SMALL_BYTES));
+    struct kap_error err;
+    struct kap_redo *r;
+    assert_int_equal(kap_redo_open(path, sql, 1, &r, &err), KAP_OK);
+    kap_redo_add(r, 0, &(struct kap_db_step){ 0, 1, &burst }, 1);
+    assert_int_equal(kap_redo_write(r, &err), KAP_OK);
+    kap_redo_switch_file(r);
+    kap_redo_switch_file(r);
+    const size_t before = read_written_bytes();
+    for (uint64_t i = 1; i <= WRITES; i++) {
+        kap_redo_add(r, i, &(struct kap_db_step){ 0, 1, &small }, 1);
+        assert_int_equal(kap_redo_write(r, &err), KAP_OK);
+        assert_true(kap_redo_sync(r));
+    }
+    assert_in_range((read_written_bytes() - before) / WRITES, 0, 4 * (size_t)sysconf(_SC_PAGESIZE));
+    kap_redo_close(r, true);
+}
+
 /* More than may wait at a time, faster than the database takes it. */
 TEST_WITH(test_who_waits_for_room_gets_it, make_test_dir, drop_test_dir)
 {
