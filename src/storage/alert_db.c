@@ -134,6 +134,37 @@ static void queue_steps(struct kap_alert_db *db, const struct kap_db_step *steps
     kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = steps, .n = n, .order = KAP_DB_OVERTAKING });
 }
 
+/* The name of a queued operation: 'e' and the sequence number of an event, 'm' and the number of a marker, or 'b' and
+ * that of a batch. Operations on states have longer names, which begin with 's'. */
+struct operation_name {
+    char kind;
+    int64_t number;
+} __attribute__((packed));
+
+static struct kap_str name_bytes(const struct operation_name *name)
+{
+    return kap_strn((const char *)name, sizeof *name);
+}
+
+/* Queues a step that changes no state. Returns true if it replaces a queued one of the same name. */
+static bool queue_named(struct kap_alert_db *db, const struct kap_db_step *step, struct operation_name name,
+                        kap_db_done_fn done, void *ctx, uint64_t token)
+{
+    return kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = step,
+                                                                    .n = 1,
+                                                                    .name = name_bytes(&name),
+                                                                    .done = done,
+                                                                    .ctx = ctx,
+                                                                    .token = token,
+                                                                    .order = KAP_DB_OVERTAKING });
+}
+
+/* Cancels a queued operation. Returns false if it has already been passed to the database, or does not exist. */
+static bool cancel_operation(struct kap_alert_db *db, char kind, int64_t number)
+{
+    return kap_write_behind_cancel(db->db, name_bytes(&(struct operation_name){ kind, number }));
+}
+
 static struct kap_str key_bytes(const struct kap_alert_key *key)
 {
     return kap_strn((const char *)key, sizeof *key);
@@ -145,13 +176,15 @@ static void put_batch(void *db, int64_t number, struct kap_str batch)
 {
     KAP_AUTO_BUF struct kap_buf scratch = { 0 };
     const struct kap_db_value values[] = { kap_db_int(number), kap_db_blob(kap_blob_compress(batch, &scratch)) };
-    queue_steps(db, &(struct kap_db_step){ PUT_BATCH, 2, values }, 1);
+    const struct kap_db_step step = { PUT_BATCH, 2, values };
+    (void)queue_named(db, &step, (struct operation_name){ 'b', number }, NULL, NULL, 0);
 }
 
 static void drop_batch(void *db, int64_t number)
 {
     const struct kap_db_value value = kap_db_int(number);
-    queue_steps(db, &(struct kap_db_step){ DROP_BATCH, 1, &value }, 1);
+    if (!cancel_operation(db, 'b', number))
+        queue_steps(db, &(struct kap_db_step){ DROP_BATCH, 1, &value }, 1);
 }
 
 /* Forgets which states are bases, so that the next version of each is stored whole. */
@@ -382,37 +415,6 @@ enum kap_status kap_alert_db_load(struct kap_alert_db *db, const struct kap_aler
 }
 
 /* --- Changes --- */
-
-/* The name of a queued operation: 'e' and the sequence number of an event, or 'm' and the number of a marker.
- * Operations on states have longer names, which begin with 's'. */
-struct operation_name {
-    char kind;
-    int64_t number;
-} __attribute__((packed));
-
-static struct kap_str name_bytes(const struct operation_name *name)
-{
-    return kap_strn((const char *)name, sizeof *name);
-}
-
-/* Queues the step of an event or a marker. Returns true if it replaces a queued one of the same name. */
-static bool queue_named(struct kap_alert_db *db, const struct kap_db_step *step, struct operation_name name,
-                        kap_db_done_fn done, void *ctx, uint64_t token)
-{
-    return kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = step,
-                                                                    .n = 1,
-                                                                    .name = name_bytes(&name),
-                                                                    .done = done,
-                                                                    .ctx = ctx,
-                                                                    .token = token,
-                                                                    .order = KAP_DB_OVERTAKING });
-}
-
-/* Cancels a queued operation. Returns false if it has already been passed to the database, or does not exist. */
-static bool cancel_operation(struct kap_alert_db *db, char kind, int64_t number)
-{
-    return kap_write_behind_cancel(db->db, name_bytes(&(struct operation_name){ kind, number }));
-}
 
 void kap_alert_db_put_event(struct kap_alert_db *db, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
                             const struct kap_str *handlers, size_t nhandlers, kap_db_done_fn done, void *ctx,

@@ -361,6 +361,28 @@ TEST_WITH(test_updates_give_the_latest_states_and_leave_no_outdated_batch, make_
     for_seeds(10, check_random_updates);
 }
 
+static void repeat_update(struct kap_alert_db *db, int times)
+{
+    struct kap_error err;
+    for (int i = 0; i < times; i++) {
+        kap_alert_db_update_state(db, &(struct kap_state_version){ KAP_STR("t"), KAP_STR("id"), 1, KAP_STR("Aa") }, 'A',
+                                  KAP_STR("a"));
+        kap_alert_db_put_state(db, KAP_STR(""), KAP_STR(""), 0, KAP_STR("position"));
+        assert_int_equal(kap_alert_db_flush(db, &err), KAP_OK);
+    }
+}
+
+TEST_WITH(test_an_outdated_batch_does_not_wait_for_the_database, make_test_dir, drop_test_dir)
+{
+    struct kap_alert_db *db = open_db();
+    repeat_update(db, 2);
+    const double usage = kap_alert_db_queue_usage(db);
+    repeat_update(db, 10);
+    assert_true(kap_alert_db_queue_usage(db) <= usage);
+    kap_alert_db_close(db);
+    assert_int_equal(count_batches(), 1);
+}
+
 static void check_compression(struct kap_random *r)
 {
     KAP_AUTO_BUF struct kap_buf blob = { 0 }, compressed = { 0 }, expanded = { 0 };
