@@ -3,6 +3,7 @@
  * a map by topic and event ID. A silence with patterns is found through the set's index (silence_index.h). */
 #include "alerts/silences/silences.h"
 
+#include "alerts/silences/ack_search.h"
 #include "alerts/silences/silence_index.h"
 #include "alerts/silences/withdrawals.h"
 #include "base/containers/map.h"
@@ -20,6 +21,7 @@ enum { WITHDRAWAL_SLOTS = 4096 };
 /* A silence, shared by all sets that contain it. */
 struct entry {
     _Atomic uint32_t refs;
+    bool covers_incident; /* It is an acknowledgement, and one of its alerts has that flag. */
     struct kap_silence s;
 };
 
@@ -267,6 +269,8 @@ void kap_silences_put(struct kap_silences *ss, struct kap_silence *s)
     atomic_init(&e->refs, 1);
     e->s = *s;
     *s = (struct kap_silence){ 0 };
+    for (size_t i = 0; i < e->s.nalerts && e->s.is_acknowledgement; i++)
+        e->covers_incident |= e->s.alerts[i].covers_incident;
     kap_lock(&ss->lock);
     const size_t at = find_index(ss->set, e->s.id, &found);
     const struct entry *old = found ? ss->set->v[at] : NULL;
@@ -441,6 +445,35 @@ bool kap_silences_find_handover(struct kap_silences *ss, struct kap_str topic, s
                                 void *ctx)
 {
     return find_latest(ss, topic, event, timestamps, now_ns, true, fn, ctx);
+}
+
+void kap_silences_each_ack_of(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
+                              void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)
+{
+    KAP_AUTO_FREE struct entry **found = NULL;
+    size_t n = 0, cap = 0;
+    kap_lock(&ss->lock);
+    for (const struct alert_ref *p = find_alert_refs(ss, topic, event); p; p = p->next) {
+        if (!p->e->s.is_acknowledgement)
+            continue;
+        KAP_GROW(found, cap, n + 1);
+        found[n++] = p->e;
+    }
+    struct set *set = set_ref(ss); /* The set keeps the found entries alive after the lock is released. */
+    kap_unlock(&ss->lock);
+    for (size_t i = 0; i < n; i++)
+        fn(ctx, &found[i]->s);
+    set_unref(set);
+}
+
+void kap_silences_each_incident_ack(struct kap_silences *ss, void (*fn)(void *ctx, const struct kap_silence *s),
+                                    void *ctx)
+{
+    struct set *set = get_snapshot(ss);
+    for (size_t i = 0; i < set->n; i++)
+        if (set->v[i]->covers_incident)
+            fn(ctx, &set->v[i]->s);
+    set_unref(set);
 }
 
 void kap_silences_note_withdrawal(struct kap_silences *ss, struct kap_str topic, struct kap_str event, int64_t time_ns)

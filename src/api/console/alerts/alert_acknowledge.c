@@ -12,6 +12,7 @@
  * a folded row (alert_fold.h). Beside an incident or a key, the list limits the targets to those that the user saw. */
 #include "api/console/alerts/alert_acknowledge.h"
 
+#include "alerts/silences/ack_search.h"
 #include "alerts/silences/withdrawals.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/listing/term_reader.h"
@@ -476,20 +477,17 @@ static bool has_earlier_response(const struct targets *t)
 struct removal {
     struct kap_map *alerts; /* The alerts to remove, with keys from make_key(). */
     const json_t *kept;     /* An object whose keys are the IDs of the silences that stay as they are, or NULL. */
-    json_t *changed;        /* The JSON definitions of the affected silences, without those alerts. */
+    json_t *changed;        /* Maps the ID of each affected silence to its JSON definition, without those alerts. */
 };
 
-/* Appends the silence to `changed`, without the alerts to remove, if it is an acknowledgement of any of them. */
+/* Adds an acknowledgement to `changed`, without the alerts to remove. */
 static void collect_changed_silence(void *ctx, const struct kap_silence *s)
 {
     struct removal *r = ctx;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     struct kap_json_tree tree;
     struct kap_json j;
-    size_t nremoved = 0;
-    for (size_t i = 0; i < s->nalerts && s->is_acknowledgement; i++)
-        nremoved += kap_map_get(r->alerts, make_key(&key, s->alerts[i].topic, s->alerts[i].event)) != NULL;
-    if (nremoved == 0 || json_object_get(r->kept, s->id.p))
+    if (json_object_get(r->kept, s->id.p) || json_object_get(r->changed, s->id.p))
         return;
     kap_json_tree_init(&j, &tree);
     kap_silence_json(s, &j);
@@ -497,7 +495,7 @@ static void collect_changed_silence(void *ctx, const struct kap_silence *s)
     for (size_t i = s->nalerts; i-- > 0;)
         if (kap_map_get(r->alerts, make_key(&key, s->alerts[i].topic, s->alerts[i].event)))
             json_array_remove(alerts, i);
-    json_array_append_new(r->changed, silence);
+    json_object_set_new_nocheck(r->changed, s->id.p, silence);
 }
 
 /* Parses and stores a silence. Also writes it to `shown`, unless that is NULL. */
@@ -516,22 +514,27 @@ static enum kap_status store_silence(const struct kap_api *api, const json_t *js
 static enum kap_status remove_acknowledgements(const struct targets *t, const json_t *kept, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    struct removal r = { .alerts = kap_map_new(), .kept = kept, .changed = json_array() };
+    struct removal r = { .alerts = kap_map_new(), .kept = kept, .changed = json_object() };
     enum kap_status st = KAP_OK;
+    const char *id;
     json_t *v;
     size_t i;
     json_array_foreach(t->entries, i, v)
     {
         (void)kap_map_put(r.alerts, make_key(&key, kap_json_get_str(v, "topic"), kap_json_get_str(v, "event")), v);
     }
-    kap_silences_each(kap_stored_silences_registry(t->api->silences), collect_changed_silence, &r);
-    json_array_foreach(r.changed, i, v)
+    json_array_foreach(t->entries, i, v)
+    {
+        kap_silences_each_ack_of(kap_stored_silences_registry(t->api->silences), kap_json_get_str(v, "topic"),
+                                 kap_json_get_str(v, "event"), collect_changed_silence, &r);
+    }
+    json_object_foreach(r.changed, id, v)
     {
         if (st != KAP_OK)
             break;
         st = json_array_size(json_object_get(v, "alerts"))
                  ? store_silence(t->api, v, NULL, err)
-                 : kap_stored_silences_drop(t->api->silences, kap_json_get_str(v, "id"), err);
+                 : kap_stored_silences_drop(t->api->silences, kap_str(id), err);
         if (st == KAP_ENOTFOUND) /* Another request has already deleted the silence. */
             st = KAP_OK;
     }

@@ -1,8 +1,10 @@
 /* Ends the inheritance of acknowledgements (alert_inheritance.h). An acknowledgement does not name its incident, so
- * this file finds the incidents of the alerts that were given up, and then goes through all acknowledgements. */
+ * this file finds the incidents of the alerts that were given up, and then goes through all acknowledgements that
+ * cover an incident. */
 #include "api/console/alerts/alert_inheritance.h"
 
 #include "alerts/incidents/incidents.h"
+#include "alerts/silences/ack_search.h"
 #include "alerts/state/listing/filter.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -92,8 +94,6 @@ static void examine_silence(void *ctx, const struct kap_silence *silence)
 {
     struct search *s = ctx;
     json_t *definition = NULL;
-    if (!silence->is_acknowledgement || silence->nalerts == 0)
-        return;
     if (is_inherited_from_deleted(s, silence)) {
         json_array_append_new(s->inherited, json_stringn(silence->id.p, silence->id.n));
         return;
@@ -144,7 +144,7 @@ static enum kap_status end_inheritance(const struct kap_api *api, const json_t *
                         .known = json_object(),
                         .inherited = json_array(),
                         .changed = json_array() };
-    kap_silences_each(kap_stored_silences_registry(api->silences), examine_silence, &s);
+    kap_silences_each_incident_ack(kap_stored_silences_registry(api->silences), examine_silence, &s);
     const enum kap_status st = apply_changes(&s, err);
     json_decref(s.changed);
     json_decref(s.inherited);

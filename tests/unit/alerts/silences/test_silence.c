@@ -2,6 +2,7 @@
 #include "seeded.h"
 #include "alerts/state/sample.h"
 
+#include "alerts/silences/ack_search.h"
 #include "alerts/silences/required_texts.h"
 #include "alerts/silences/silences.h"
 #include "base/memory/mem.h"
@@ -335,6 +336,38 @@ TEST(acknowledgements_end_when_the_alert_gets_worse)
     assert_false(kap_silences_find_ack(ss, t, y, &marks, now, ignore, NULL));
     kap_event_unref(warn);
     kap_event_unref(crit);
+    kap_silences_free(ss);
+}
+
+static void add_id(void *ids, const struct kap_silence *s)
+{
+    kap_buf_add(ids, s->id);
+}
+
+static void put_listing_silence(struct kap_silences *ss, const char *id, const char *kind, const char *event,
+                                const char *members)
+{
+    KAP_AUTO_FREE char *text = kap_asprintf("{\"id\": \"%s\", %s \"until\": \"ok\", \"alerts\": [{\"topic\": \"t\", "
+                                            "\"event\": \"%s1\", \"level\": \"WARNING\"},"
+                                            " {\"topic\": \"t\", \"event\": \"%s2\", \"level\": \"WARNING\" %s}]}",
+                                            id, kind, event, event, members);
+    struct kap_silence s = silence(text);
+    kap_silences_put(ss, &s);
+}
+
+TEST(an_action_visits_only_the_acknowledgements_that_it_may_change)
+{
+    static const char ack[] = "\"kind\": \"on-it\", \"author\": \"ann\",";
+    KAP_AUTO_BUF struct kap_buf of_alert = { 0 }, of_incidents = { 0 };
+    struct kap_silences *ss = kap_silences_new();
+    put_listing_silence(ss, "a", ack, "x", "");
+    put_listing_silence(ss, "b", ack, "y", ", \"incident\": true");
+    put_listing_silence(ss, "c", "", "x", "");
+    put_listing_silence(ss, "d", ack, "x", "");
+    kap_silences_each_ack_of(ss, KAP_STR("t"), KAP_STR("x2"), add_id, &of_alert);
+    kap_silences_each_incident_ack(ss, add_id, &of_incidents);
+    assert_string_equal(of_alert.p, "da");
+    assert_string_equal(of_incidents.p, "b");
     kap_silences_free(ss);
 }
 
