@@ -172,7 +172,7 @@ RULES: dict[str, tuple[int, Rule]] = {     # each with the seconds of `for`
 def rule_file(interval_ms: int, **group_settings: object) -> dict[str, object]:
     rules = [{'alert': name, 'expr': promql, 'for': f'{hold}s', 'annotations': {'summary': '{{ $labels.instance }}: {{ $value }}'}}
              for name, (hold, (promql, _, _)) in RULES.items()]
-    return {'groups': [{'name': 'bench', 'interval': f'{interval_ms}ms', 'rules': rules, **group_settings}]}
+    return {'groups': [group_settings | {'name': 'bench', 'interval': f'{interval_ms}ms', 'rules': rules}]}
 
 
 def _alert(name: str, hold: int, chain: str, condition: str) -> tuple[str, str]:
