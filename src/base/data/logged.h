@@ -12,22 +12,32 @@
  *    names   ('f' database policy measurement | 's' family key | 't' family n (field type)... |
  *             'b' series shape size value...)...
  *            or 'z' and such a list, compressed with Snappy
- *    points  0 n span... point...
- *    span    family, its number of points, the oldest time minus that of the previous span, the distance to the newest
+ *    points  0 0 n span... point...
+ *    span    family << 1, plus 1 if times follow; its number of points; [times]
+ *    times   the oldest time minus that of the previous span, and the distance to the newest. Without them, both are 0
  *    point   head [shape] [time] value...  if it is plain; without a shape, it has that of the previous plain point
- *            head [time] mask change...    if it is relative
- *    head    distance << 3, plus 4 if the point is relative, plus 2 if a shape follows, plus 1 if a time follows. The
- *            distance is the zigzag-encoded difference between the point's series number and the previous plain
- *            point's series number + 1. Relative points count their baseline numbers in the same way
+ *            head [time] [mask] change...  if it is relative; without a mask, it has that of the previous such point
+ *    head    distance << 3, plus 4 if the point is relative, plus 2 if a shape follows or no mask does, plus 1 if a
+ *            time follows. The distance is the zigzag-encoded difference between the point's series number and the
+ *            previous plain point's series number + 1. Relative points count their baseline numbers in the same way
  *    mask    a bit for each field that differs from the baseline, the lowest first, padded to whole bytes
- *    change  a value; for an integer, its difference to the baseline, modulo 2^64
+ *    change  a value, a delta or a changed float
+ *    delta   an integer's difference d to its baseline, modulo 2^64, as a signed varint. If the baseline is a multiple
+ *            of 4096, it is the first of these that is a 64-bit integer: 2 * (d / 4096) + 1; 2 * d; 0 followed by d
  *    time    the difference to the previous point's time, modulo 2^64
  *    value   a float, a signed varint, one byte for a boolean, or a string
  *    float   its 8 bytes, the most significant first. Or the byte KAP_LOGGED_SHORT + n and only the first n bytes,
  *            if the others are zero, as in whole numbers; n = 7 stands for all 8
  *
- * Blocks of version 1, which releases up to 0.4.0 wrote, lack the leading 0, and their n is never 0. Their spans have
- * absolute times, all their points are plain, and the distance in a head is shifted by 2.
+ * A changed float that cannot be shortened takes 7 bytes if it is from 1/64 to below 128, as percentages and loads are,
+ * and 8 bytes if its magnitude is from 2^-127 to below 2^129. Any other is a float that begins with KAP_LOGGED_SHORT +
+ * n.
+ *
+ * That is version 3 of a block of points. In the earlier ones, spans have the family itself and always their times.
+ * - Version 2, which releases up to 0.7.0 wrote, has one leading 0. All its relative points have a mask, its changed
+ *   floats are floats, and a delta is always d.
+ * - Version 1, which releases up to 0.4.0 wrote, has no leading 0, and its n is never 0. Its spans have absolute times,
+ *   all its points are plain, and the distance in a head is shifted by 2.
  *
  * A block of points depends on no other block of points, and a reader can tell from its spans whether to skip it.
  * Varints and strings are encoded as in base/data/binary.h. The caller owns writers and dictionaries, and uses each
@@ -41,7 +51,8 @@ struct kap_reader; /* Defined in base/data/binary.h. */
 
 /* The flags in the head of a point, and the shift of its distance. */
 enum { KAP_LOGGED_TIME = 1, KAP_LOGGED_SHAPE = 2, KAP_LOGGED_RELATIVE = 4, KAP_LOGGED_DISTANCE_SHIFT = 3 };
-enum { KAP_LOGGED_BASELINE_FIELDS = 64 }; /* The most fields of a baseline. */
+enum { KAP_LOGGED_SAME_MASK = KAP_LOGGED_SHAPE }; /* The meaning of that flag in a relative point. */
+enum { KAP_LOGGED_BASELINE_FIELDS = 64 };         /* The most fields of a baseline. */
 
 /* Summary of the points that one family has in a block. */
 struct kap_logged_span {
@@ -51,16 +62,16 @@ struct kap_logged_span {
     int64_t oldest_ns, newest_ns;
 };
 
-/* These two functions encode and decode one span, whose oldest time is stored relative to `base_ns`. */
-void kap_logged_put_span(struct kap_buf *out, const struct kap_logged_span *s, int64_t base_ns);
-struct kap_logged_span kap_logged_get_span(struct kap_reader *in, int64_t base_ns);
+/* These two functions encode and decode one span in the form of version 1, which the summaries of segments have. */
+void kap_logged_put_span(struct kap_buf *out, const struct kap_logged_span *s);
+struct kap_logged_span kap_logged_get_span(struct kap_reader *in);
 
 /* An iterator over the spans at the start of a block of points. */
 struct kap_logged_spans {
     struct kap_reader *in;
     size_t left;
     int64_t base_ns;
-    bool is_version_1;
+    int version; /* That of the block. */
 };
 struct kap_logged_spans kap_logged_begin_spans(struct kap_reader *block);
 /* Returns false after the last span, and if the block is damaged, which its reader then shows. */

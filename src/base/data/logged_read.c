@@ -12,28 +12,36 @@
 #include "base/data/binary.h"
 #include "base/data/cell.h"
 #include "base/data/line_private.h"
-#include "base/data/logged_float.h"
+#include "base/data/logged_change.h"
 #include "base/encoding/snappy.h"
 
-enum { VERSION_1_DISTANCE_SHIFT = 2 };
+enum { NEWEST_VERSION = 3, VERSION_1_DISTANCE_SHIFT = 2 };
 /* So many series are looked up together, so that their misses of the processor's caches overlap. */
 enum { LOOKUP_SERIES = 32 };
 enum { MAX_SNAPPY_RATIO = 32 }; /* Snappy shrinks nothing to a 32nd, so a larger size shows damage. */
 
-struct kap_logged_span kap_logged_get_span(struct kap_reader *in, int64_t base_ns)
+/* Reads the rest of a span whose family has been read. */
+static struct kap_logged_span finish_span(struct kap_reader *in, uint64_t family, bool has_times, int64_t base_ns)
 {
-    struct kap_logged_span s;
-    s.family = (uint32_t)kap_get_u64(in, "family");
-    s.points = kap_get_u64(in, "points");
-    s.oldest_ns = (int64_t)((uint64_t)base_ns + (uint64_t)kap_get_i64(in, "time"));
-    s.newest_ns = (int64_t)((uint64_t)s.oldest_ns + kap_get_u64(in, "time"));
+    struct kap_logged_span s = { (uint32_t)family, kap_get_u64(in, "points"), base_ns, base_ns };
+    if (has_times) {
+        s.oldest_ns = (int64_t)((uint64_t)base_ns + (uint64_t)kap_get_i64(in, "time"));
+        s.newest_ns = (int64_t)((uint64_t)s.oldest_ns + kap_get_u64(in, "time"));
+    }
     return s;
+}
+
+struct kap_logged_span kap_logged_get_span(struct kap_reader *in)
+{
+    return finish_span(in, kap_get_u64(in, "family"), true, 0);
 }
 
 struct kap_logged_spans kap_logged_begin_spans(struct kap_reader *block)
 {
-    const size_t first = kap_get_count(block, "spans");
-    return (struct kap_logged_spans){ block, first ? first : kap_get_count(block, "spans"), .is_version_1 = first > 0 };
+    struct kap_logged_spans spans = { block, kap_get_count(block, "spans"), .version = 1 };
+    for (; spans.left == 0 && block->in.n > 0 && spans.version < NEWEST_VERSION; spans.version++)
+        spans.left = kap_get_count(block, "spans");
+    return spans;
 }
 
 bool kap_logged_next_span(struct kap_logged_spans *spans, struct kap_logged_span *ret)
@@ -41,8 +49,10 @@ bool kap_logged_next_span(struct kap_logged_spans *spans, struct kap_logged_span
     if (spans->left == 0)
         return false;
     spans->left--;
-    *ret = kap_logged_get_span(spans->in, spans->base_ns);
-    spans->base_ns = spans->is_version_1 ? 0 : ret->oldest_ns;
+    const uint64_t head = kap_get_u64(spans->in, "family");
+    const bool has_flag = spans->version > 2;
+    *ret = finish_span(spans->in, has_flag ? head >> 1 : head, !has_flag || head & 1, spans->base_ns);
+    spans->base_ns = spans->version == 1 ? 0 : ret->oldest_ns;
     return !spans->in->bad;
 }
 
@@ -226,7 +236,9 @@ struct block_reader {
     struct kap_logged_names *names;
     struct kap_line_batch *out;
     struct kap_reader in;
-    bool is_version_1;
+    int version;
+    /* The mask of the previous relative point. */
+    uint64_t mask;
     /* The previous plain point's series number + 1, and the previous relative point's baseline number + 1. */
     uint64_t next_series, next_baseline;
     /* The shape of the previous plain point and the time of the previous point, which apply until there are new
@@ -373,30 +385,52 @@ static void get_plain_point(struct block_reader *r, uint64_t number)
         add_point(r, s, r->shape);
 }
 
-/* Reads the changes of a relative point, and applies them to the values of its baseline. `mask` has a bit for each
- * field that has a change. */
-static void apply_changes(struct block_reader *r, const struct kap_logged_shape *shape, struct kap_str baseline,
-                          uint64_t mask)
+static inline uint64_t get_difference(struct block_reader *r, uint64_t baseline)
 {
+    const int64_t code = get_integer(&r->in);
+    return r->version > 2 ? kap_logged_get_difference(&r->in, baseline, code) : (uint64_t)code;
+}
+
+/* Skips the changes of a relative point. */
+static void skip_changes(struct block_reader *r, const struct kap_logged_shape *shape)
+{
+    for (uint64_t mask = r->mask; mask && (uint32_t)__builtin_ctzll(mask) < shape->n; mask &= mask - 1) {
+        const enum kap_type type = shape->fields[__builtin_ctzll(mask)].v.type;
+        if (type == KAP_INT)
+            (void)get_difference(r, 0); /* Its length does not depend on the baseline. */
+        else if (type == KAP_FLOAT && r->version > 2)
+            (void)kap_logged_get_changed_float(&r->in);
+        else
+            skip_value(&r->in, type);
+    }
+}
+
+/* Reads the changes of a relative point, and applies them to the values of its baseline. */
+static void apply_changes(struct block_reader *r, const struct kap_logged_shape *shape, struct kap_str baseline)
+{
+    uint64_t mask = r->mask;
     struct kap_reader values = { .in = baseline };
     union kap_cell *cells = reserve_cells(r->out, shape->n);
     for (uint32_t k = 0; k < shape->n; k++, mask >>= 1) {
         const enum kap_type type = shape->fields[k].v.type;
         if (type == KAP_INT) {
             const uint64_t value = (uint64_t)get_integer(&values);
-            cells[k].i = (int64_t)(mask & 1 ? value + (uint64_t)get_integer(&r->in) : value);
+            cells[k].i = (int64_t)(mask & 1 ? value + get_difference(r, value) : value);
             continue;
         }
         if (mask & 1)
             skip_value(&values, type);
-        cells[k] = get_cell(mask & 1 ? &r->in : &values, type, r->out);
+        if (mask & 1 && type == KAP_FLOAT && r->version > 2)
+            cells[k].i = (int64_t)kap_logged_get_changed_float(&r->in);
+        else
+            cells[k] = get_cell(mask & 1 ? &r->in : &values, type, r->out);
     }
     if (values.bad)
         kap_reader_fail(&r->in, "baseline");
 }
 
 /* Reads a point that is relative to the baseline with this number. */
-static void get_relative_point(struct block_reader *r, uint64_t number)
+static void get_relative_point(struct block_reader *r, uint64_t number, bool has_mask)
 {
     if (number >= r->names->nbaselines) {
         kap_reader_fail(&r->in, "baseline");
@@ -406,14 +440,15 @@ static void get_relative_point(struct block_reader *r, uint64_t number)
     const struct kap_logged_baseline *baseline = &r->names->baselines[number];
     struct kap_logged_shape *shape = &r->names->shapes[baseline->shape];
     const struct kap_logged_series *s = find_wanted_series(r->names, shape, baseline->series);
-    uint64_t mask = 0;
-    for (uint32_t k = 0; k < shape->n; k += 8)
-        mask |= (uint64_t)kap_get_byte(&r->in, "mask") << k;
+    if (has_mask) {
+        r->mask = 0;
+        for (uint32_t k = 0; k < shape->n; k += 8)
+            r->mask |= (uint64_t)kap_get_byte(&r->in, "mask") << k;
+    }
     if (s && !r->names->skips_fields)
-        apply_changes(r, shape, baseline->values, mask);
+        apply_changes(r, shape, baseline->values);
     else
-        for (; mask && (uint32_t)__builtin_ctzll(mask) < shape->n; mask &= mask - 1)
-            skip_value(&r->in, shape->fields[__builtin_ctzll(mask)].v.type);
+        skip_changes(r, shape);
     if (s)
         add_point(r, s, shape);
 }
@@ -422,16 +457,17 @@ static void get_relative_point(struct block_reader *r, uint64_t number)
 static void get_point(struct block_reader *r)
 {
     const uint64_t head = kap_get_u64(&r->in, "point");
-    if (head & KAP_LOGGED_SHAPE) {
+    const bool is_relative = r->version > 1 && head & KAP_LOGGED_RELATIVE;
+    if (!is_relative && head & KAP_LOGGED_SHAPE) {
         const uint32_t shape = get_number(&r->in, r->names->nshapes, "shape");
         r->shape = r->in.bad ? NULL : &r->names->shapes[shape];
     }
     if (head & KAP_LOGGED_TIME)
         r->time_ns = (int64_t)((uint64_t)r->time_ns + (uint64_t)kap_get_i64(&r->in, "time"));
-    const uint64_t distance = kap_unzigzag(r->is_version_1 ? head >> VERSION_1_DISTANCE_SHIFT
+    const uint64_t distance = kap_unzigzag(r->version == 1 ? head >> VERSION_1_DISTANCE_SHIFT
                                                            : head >> KAP_LOGGED_DISTANCE_SHIFT);
-    if (!r->is_version_1 && head & KAP_LOGGED_RELATIVE)
-        get_relative_point(r, r->next_baseline + distance);
+    if (is_relative)
+        get_relative_point(r, r->next_baseline + distance, !(head & KAP_LOGGED_SAME_MASK));
     else
         get_plain_point(r, r->next_series + distance);
 }
@@ -444,7 +480,7 @@ bool kap_logged_read_points(struct kap_logged_names *names, struct kap_str block
     struct kap_logged_spans spans = kap_logged_begin_spans(&r.in);
     for (struct kap_logged_span skipped; kap_logged_next_span(&spans, &skipped);)
         continue;
-    r.is_version_1 = spans.is_version_1;
+    r.version = spans.version;
     while (r.in.in.n > 0)
         get_point(&r);
     if (r.in.bad)

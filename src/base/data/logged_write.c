@@ -14,7 +14,7 @@
 #include "base/memory/mem.h"
 #include "base/data/binary.h"
 #include "base/data/cell.h"
-#include "base/data/logged_float.h"
+#include "base/data/logged_change.h"
 #include "base/encoding/snappy.h"
 
 /* A hash table that assigns consecutive numbers to the names of one kind. These are identified by a 64-bit hash.
@@ -54,6 +54,9 @@ struct kap_logged_writer {
     size_t next_series, next_baseline;
     /* The previous point's time. */
     int64_t time_ns;
+    /* The mask of the previous relative point, and its shape, which is NULL if the block has no such point yet. */
+    uint64_t mask;
+    const struct kap_line_shape *mask_shape;
 };
 
 /* What is common to a run, that is, to consecutive points with the same family and shape. */
@@ -342,7 +345,7 @@ static inline uint64_t make_series_head(struct kap_logged_writer *w, const struc
 static inline char *begin_point(struct kap_logged_writer *w, const struct kap_line_batch *b,
                                 const struct kap_line_point *p, const struct run *run, uint64_t head)
 {
-    const size_t max_bytes = ((size_t)p->shape->n + 3) * KAP_U64_BYTES +
+    const size_t max_bytes = ((size_t)p->shape->n + 3) * (KAP_U64_BYTES + 1) +
                              (run->has_strings ? kap_line_string_bytes(b, p) : 0);
     const uint64_t delta_ns = (uint64_t)p->time_ns - (uint64_t)w->time_ns;
     struct kap_logged_span *span = &w->spans[run->span];
@@ -441,7 +444,7 @@ static inline char *put_change(char *to, enum kap_type type, union kap_cell c, c
         struct kap_reader in = { .in = kap_strn(*baseline, 1 + sizeof c.f) };
         const uint64_t bits = kap_logged_get_float(&in);
         *baseline = in.in.p;
-        return bits == (uint64_t)c.i ? to : kap_logged_put_float(to, (uint64_t)c.i);
+        return bits == (uint64_t)c.i ? to : kap_logged_put_changed_float(to, (uint64_t)c.i);
     }
     const uint64_t number = read_own_varint(baseline);
     if (type == KAP_BOOL)
@@ -451,8 +454,8 @@ static inline char *put_change(char *to, enum kap_type type, union kap_cell c, c
         *baseline += text.n;
         return kap_str_eq(text, *c.s) ? to : kap_put_str(to, *c.s);
     }
-    const uint64_t difference = (uint64_t)c.i - kap_unzigzag(number);
-    return difference ? kap_put_i64(to, (int64_t)difference) : to;
+    const uint64_t base = kap_unzigzag(number), difference = (uint64_t)c.i - base;
+    return difference ? kap_logged_put_difference(to, base, (int64_t)difference) : to;
 }
 
 /* Inlining all calls keeps the positions in the baseline and the output in registers. */
@@ -466,8 +469,11 @@ static __attribute__((flatten)) void put_relative_point(struct kap_logged_writer
     __builtin_prefetch((const void *)((uintptr_t)baseline + 192));
     __builtin_prefetch((const void *)((uintptr_t)baseline + 256));
     __builtin_prefetch((const void *)((uintptr_t)(w->baselines.hashes + number) + 64));
+    const size_t head_offset = w->points.n;
     char *const mask_at = begin_point(w, b, p, run, make_head(number, &w->next_baseline) | KAP_LOGGED_RELATIVE);
-    char *to = mask_at + mask_bytes;
+    /* The points of a run usually change in the same fields, so no space is left for their masks. */
+    const bool expects_same_mask = p->shape == w->mask_shape;
+    char *to = mask_at + (expects_same_mask ? 0 : mask_bytes);
     const struct kap_field *fields = p->shape->fields; /* Local copies are not read again after each stored byte. */
     const union kap_cell *cells = p->shape->has_values ? NULL : b->cells + p->first_cell;
     uint64_t mask = 0;
@@ -476,8 +482,18 @@ static __attribute__((flatten)) void put_relative_point(struct kap_logged_writer
         mask |= (uint64_t)(end != to) << k;
         to = end;
     }
-    for (uint32_t k = 0; k < mask_bytes; k++)
-        mask_at[k] = (char)(mask >> 8 * k);
+    if (expects_same_mask && mask == w->mask) {
+        w->points.p[head_offset] |= KAP_LOGGED_SAME_MASK;
+    } else {
+        if (expects_same_mask) {
+            memmove(mask_at + mask_bytes, mask_at, (size_t)(to - mask_at));
+            to += mask_bytes;
+        }
+        for (uint32_t k = 0; k < mask_bytes; k++)
+            mask_at[k] = (char)(mask >> 8 * k);
+        w->mask = mask;
+        w->mask_shape = p->shape;
+    }
     w->points.n = (size_t)(to - w->points.p);
 }
 
@@ -507,12 +523,27 @@ static size_t put_run(struct kap_logged_writer *w, const struct kap_line_batch *
     return end;
 }
 
-void kap_logged_put_span(struct kap_buf *out, const struct kap_logged_span *s, int64_t base_ns)
+static void put_span_times(struct kap_buf *out, const struct kap_logged_span *s, int64_t base_ns)
+{
+    kap_add_i64(out, (int64_t)((uint64_t)s->oldest_ns - (uint64_t)base_ns));
+    kap_add_u64(out, (uint64_t)s->newest_ns - (uint64_t)s->oldest_ns);
+}
+
+void kap_logged_put_span(struct kap_buf *out, const struct kap_logged_span *s)
 {
     kap_add_u64(out, s->family);
     kap_add_u64(out, s->points);
-    kap_add_i64(out, (int64_t)((uint64_t)s->oldest_ns - (uint64_t)base_ns));
-    kap_add_u64(out, (uint64_t)s->newest_ns - (uint64_t)s->oldest_ns);
+    put_span_times(out, s, 0);
+}
+
+/* Writes a span of a block. `base_ns` is the oldest time of the previous one. */
+static void put_block_span(struct kap_buf *out, const struct kap_logged_span *s, int64_t base_ns)
+{
+    const bool has_times = s->oldest_ns != base_ns || s->newest_ns != base_ns;
+    kap_add_u64(out, (uint64_t)s->family << 1 | has_times);
+    kap_add_u64(out, s->points);
+    if (has_times)
+        put_span_times(out, s, base_ns);
 }
 
 struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const struct kap_line_batch *b)
@@ -523,14 +554,15 @@ struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const str
     w->nblocks++;
     w->nspans = w->next_series = w->next_baseline = 0;
     w->time_ns = 0;
+    w->mask_shape = NULL;
     struct run_cache cache; /* The array is not zeroed, as a block may have only one point. */
     cache.n = 0;
     for (size_t i = 0; i < b->n;)
         i = put_run(w, b, i, get_run(w, &cache, &b->points[i]));
-    kap_add_u64(&w->span_bytes, 0);
+    kap_buf_addn(&w->span_bytes, "\0\0", 2);
     kap_add_u64(&w->span_bytes, w->nspans);
     for (size_t i = 0; i < w->nspans; i++)
-        kap_logged_put_span(&w->span_bytes, &w->spans[i], i ? w->spans[i - 1].oldest_ns : 0);
+        put_block_span(&w->span_bytes, &w->spans[i], i ? w->spans[i - 1].oldest_ns : 0);
     return (struct kap_logged_blocks){ kap_buf_str(&w->names), kap_buf_str(&w->span_bytes), kap_buf_str(&w->points) };
 }
 

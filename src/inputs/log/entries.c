@@ -171,7 +171,7 @@ void kap_log_summary_put(const struct kap_log_summary *s, struct kap_buf *out)
     kap_add_u64(&body, (uint64_t)s->tick_ns);
     kap_add_u64(&body, s->nspans);
     for (size_t i = 0; i < s->nspans; i++)
-        kap_logged_put_span(&body, &s->spans[i], 0);
+        kap_logged_put_span(&body, &s->spans[i]);
     kap_add_u64(&body, s->nnames);
     for (size_t i = 0; i < s->nnames; i++)
         kap_add_u64(&body, s->names[i] - (i ? s->names[i - 1] : 0));
@@ -212,7 +212,7 @@ bool kap_log_summary_read(struct kap_segment_reader *from, struct kap_log_summar
     ret->stop_ns = (int64_t)kap_get_u64(&in, "time");
     ret->tick_ns = (int64_t)kap_get_u64(&in, "time");
     for (size_t n = kap_get_count(&in, "spans"); n > 0; n--)
-        add_span(ret, kap_logged_get_span(&in, 0), &in, from->bytes);
+        add_span(ret, kap_logged_get_span(&in), &in, from->bytes);
     for (size_t n = kap_get_count(&in, "names"); n > 0; n--)
         add_names_offset(ret, at += kap_get_u64(&in, "names"));
     kap_buf_add(&ret->unfinished_queries, in.in);

@@ -5,7 +5,7 @@
  *     FOLDER/NUMBER.open   is being written, or was when the process ended
  *     FOLDER/NUMBER.log    is sealed, and no longer changes
  *
- *     file    "kapacitor log 3\n" entry... [summary]
+ *     file    "kapacitor log 4\n" entry... [summary]
  *     entry   CRC-32C of all that follows (4 bytes), size of the body (4), index (8), term (8), time (8),
  *             kind (1), body
  *
@@ -13,8 +13,8 @@
  * each entry. The term is always 1, because each member writes its own log. The time of an entry with points is their
  * *position*, which orders all input.
  *
- * Earlier versions are read too. Version 2 has no compressed blocks of names, and version 1 also has other blocks of
- * points (base/data/logged.h).
+ * Earlier versions are read too. They have earlier versions of the blocks of points (base/data/logged.h), and up to
+ * version 2 no compressed blocks of names.
  *
  * The *summary* lets readers skip a sealed segment without scanning it. It is an entry of kind 0 and index 0 that does
  * not count as part of the log. Its body ends with its own size (4 bytes), so it can be found from the end of the file.
@@ -27,7 +27,7 @@
 #include "base/data/logged.h"
 #include "storage/segment.h"
 
-#define KAP_LOG_FIRST_LINE "kapacitor log 3\n"
+#define KAP_LOG_FIRST_LINE "kapacitor log 4\n"
 enum { KAP_LOG_FIRST_LINE_BYTES = sizeof KAP_LOG_FIRST_LINE - 1, KAP_ENTRY_HEAD_BYTES = 33, KAP_ENTRY_SUMMARY = 0 };
 
 /* Describes this format to storage/segment.h. */

@@ -3,6 +3,7 @@
 
 #include "base/data/cell.h"
 #include "base/data/logged.h"
+#include "base/data/logged_change.h"
 #include "base/data/name_limit.h"
 #include "base/memory/mem.h"
 #include "inputs/log/own_series.h"
@@ -73,9 +74,12 @@ static void add_random_line(struct kap_random *r, struct kap_buf *out)
         kap_buf_addf(out, "%cf%d=", k ? ',' : ' ', k);
         switch (k % types) {
         case 0:
-            kap_buf_adds(out, ONE_OF(r, "0i", "-1i", "300i", "-9223372036854775808i", "9223372036854775807i"));
+            kap_buf_adds(out, ONE_OF(r, "0i", "-1i", "300i", "-4096i", "8192i", "4611686018427387905i",
+                                     "-9223372036854775808i", "9223372036854775807i"));
             break;
-        case 1: kap_buf_adds(out, ONE_OF(r, "0", "-0", "7", "0.1", "-1e300", "68719476737")); break;
+        case 1:
+            kap_buf_adds(out, ONE_OF(r, "0", "-0", "7", "0.1", "-0.1", "127.9", "1e-300", "-1e300", "68719476737"));
+            break;
         case 2: kap_buf_adds(out, ONE_OF(r, "\"\"", "\"x\"", "\"y\"")); break;
         case 3: kap_buf_adds(out, ONE_OF(r, "t", "f")); break;
         default: kap_buf_addf(out, "\"%0*d\"", lengths[kap_random_below(r, KAP_COUNT(lengths))], 0);
@@ -239,6 +243,32 @@ TEST(only_changes_are_stored_for_the_series_within_the_limit)
     STR_EQ(next.points, "\x04\x08\x06"); /* These are the head, the mask and the difference. */
     (void)encode_lines(&c, "m,h=b id=\"0123456789\",load=0.1,up=t,rx=100000000003i 0");
     assert_int_equal(c.names.nbaselines, 1);
+    close_codec(&c);
+}
+
+TEST(changed_floats_of_every_sign_and_exponent_are_read_back)
+{
+    static const uint64_t fractions[] = { 0, 1, 1 << 16, UINT64_C(0x5a3c96e1d2b4f), (UINT64_C(1) << 52) - 1 };
+    for (uint64_t high = 0; high < 1 << 12; high++)
+        for (size_t i = 0; i < KAP_COUNT(fractions); i++) {
+            char bytes[16];
+            const uint64_t bits = high << 52 | fractions[i];
+            const size_t n = (size_t)(kap_logged_put_changed_float(bytes, bits) - bytes);
+            struct kap_reader in = { .in = kap_strn(bytes, n) };
+            assert_int_equal(kap_logged_get_changed_float(&in), bits);
+            assert_true(!in.bad && in.in.n == 0);
+        }
+}
+
+TEST(percentages_pages_and_repeated_masks_and_times_take_few_bytes)
+{
+    struct codec c;
+    open_codec(&c, UINT32_MAX);
+    (void)encode_lines(&c, "m,h=a load=0.1,used=4096i,x=0,y=0 0\nm,h=b load=0.1,used=4096i,x=0,y=0 0");
+    const struct kap_logged_blocks next = encode_lines(
+        &c, "m,h=a load=99.9,used=65536i,x=0,y=0 0\nm,h=b load=0.3,used=0i,x=0,y=0 0");
+    assert_int_equal(next.points.n, 1 + 2 * (1 + 7 + 1)); /* One mask, and each point's head, float and pages. */
+    assert_int_equal(next.spans.n, 3 + 2);
     close_codec(&c);
 }
 

@@ -228,7 +228,7 @@ TEST_WITH(a_series_is_stored_once_in_a_segment, begin, drop_test_dir)
     add(&w, "measurement,host=a-long-name-of-a-host,region=a-long-name-of-a-region a_long_name_of_a_field=1 1");
     const uint64_t first = kap_input_log_stats(w.log).bytes;
     add(&w, "measurement,region=a-long-name-of-a-region,host=a-long-name-of-a-host a_long_name_of_a_field=2 2");
-    assert_int_equal(kap_input_log_stats(w.log).bytes - first, KAP_ENTRY_HEAD_BYTES + 6 + 3 + 2);
+    assert_int_equal(kap_input_log_stats(w.log).bytes - first, KAP_ENTRY_HEAD_BYTES + 7 + 3 + 2);
     close_log(&w);
 }
 
@@ -564,18 +564,18 @@ TEST_WITH(a_segment_of_another_format_stays_as_it_is, begin, drop_test_dir)
     off_t first, second;
     struct stat st;
     KAP_AUTO_FREE char *path = two_writes(true, &first, &second);
-    change_byte(path, KAP_LOG_FIRST_LINE_BYTES - 2, '4');
+    change_byte(path, KAP_LOG_FIRST_LINE_BYTES - 2, '5');
     assert_int_equal(goes_on_with("m v=3 3\n"), 0);
     assert_true(stat(path, &st) == 0 && st.st_size > second);
 }
 
-/* Version 2, which releases 0.5.0 to 0.7.0 wrote, differs only in that its names are never compressed. */
-TEST_WITH(the_segments_of_version_2_are_read_and_continued, begin, drop_test_dir)
+/* Version 3 differs only in its blocks of points, which are those of 0.7.0 and say their own version. */
+TEST_WITH(the_segments_of_version_3_are_read_and_continued, begin, drop_test_dir)
 {
     off_t first, second;
     KAP_AUTO_FREE char *path = two_writes(true, &first, &second);
     KAP_AUTO_FREE char *written = read_lines(NULL, INT64_MIN, INT64_MAX), *all = kap_asprintf("%sm v=3 3\n", written);
-    change_byte(path, KAP_LOG_FIRST_LINE_BYTES - 2, '2');
+    change_byte(path, KAP_LOG_FIRST_LINE_BYTES - 2, '3');
     assert_int_equal(goes_on_with(all), 0);
 }
 
@@ -590,6 +590,20 @@ TEST_WITH(the_segments_of_0_4_0_are_read_and_continued, begin, drop_test_dir)
     KAP_AUTO_FREE char *selected = read_lines("b", 20, 20);
     assert_string_equal(selected, "b v=1 20\nb v=1 20\n");
     assert_int_equal(goes_on_with(LINES LINES "m v=3 3\n"), 0);
+}
+
+/* Release 0.7.0 wrote these lines. The last two are stored as changes of the first two. */
+TEST_WITH(the_segments_of_0_7_0_are_read_and_continued, begin, drop_test_dir)
+{
+    KAP_AUTO_FREE char *copy = kap_asprintf("cp tests/vectors/input-log-0.7.0/* '%s'", test_dir);
+    assert_int_equal(system(copy), 0); /* NOLINT: a path of this test */
+    KAP_AUTO_FREE char *selected = read_lines("b", 20, 20);
+    assert_string_equal(selected, "b v=1 20\n");
+    assert_int_equal(
+        goes_on_with("a,h=1 f=0.1,g=1000.1,i=8192i,s=\"x y\" 10\na,h=2 f=2,g=-0.3,i=9i,s=\"\" 10\nb v=1 20\n"
+                     "a,h=1 f=55.3,g=-1000.2,i=8195i,s=\"x y\" 11\n"
+                     "a,h=2 f=0.7,g=-0.3,i=4105i,s=\"z\" 12\nm v=3 3\n"),
+        0);
 }
 
 TEST_WITH(the_oldest_segments_go_by_size, begin, drop_test_dir)
