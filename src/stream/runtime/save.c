@@ -18,9 +18,10 @@
 #include "stream/runtime/supplements.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
+#include <assert.h>
 #include <time.h>
 
-/* A snapshot consists of "KS3" and records of two types:
+/* A snapshot consists of "KS3" and records of two main types:
  *
  *      N  number, name, lineage and node-wide blob of a node that has save(); it precedes the node's groups
  *      G  number of the node, index in its order of groups, the group's dimensions and tags, the group's blob
@@ -35,8 +36,20 @@
  *   of groups the time at which data last arrived.
  * - The supplement of a group (supplements.h), which directly follows the group's record. In place of an index it has
  *   SUPPLEMENT_BITS, the bit of its kind and the node's number. Release 0.7.0 skips the third kind, as the supplement
- *   of an unknown node. */
-enum { RECORD_NODE = 'N', RECORD_GROUP = 'G', NODES_MAX = 65536 };
+ *   of an unknown node.
+ *
+ * Most nodes of a task have the same groups, whose tags are often larger than their blobs. So three short forms of a G
+ * record name each group only once. Release 0.7.0 cannot read them.
+ *
+ *      F  number of the node, step of the index, the group's dimensions and tags, blob. The groups get numbers in the
+ *         order of these records
+ *      A  number of the node, step of the index, step of the group's number, blob
+ *      S  the value in place of the index, blob. This is a supplement of the group in the previous record
+ *
+ * A *step* is the difference to the previous F or A record, which makes successive records alike, so that they compress
+ * well. Apart from dimensions and tags, the short forms have the varints and strings of base/data/binary.h. */
+enum { RECORD_NODE = 'N', RECORD_GROUP = 'G', RECORD_FIRST = 'F', RECORD_AGAIN = 'A', RECORD_SUPPLEMENT = 'S' };
+enum { NODES_MAX = 65536 };
 enum { ROOT_NUMBER = 0, TRACKER_NUMBER = NODES_MAX, ANNEX_BIT = 1 << 30, ANNEX_VERSION = 1 };
 enum { SUPPLEMENT_BITS = ANNEX_BIT | 1 << 29, KIND_BITS = 3 << 27 };
 static const uint32_t kind_bits[KAP_SUPPLEMENT_KINDS] = { 0, 1 << 28, 1 << 27 };
@@ -109,7 +122,7 @@ static const struct kap_sym *get_symbol(struct kap_str name, const struct kap_sy
 }
 
 /* Decodes what put_group() has written, and returns a new reference to that group. The input must have been validated
- * by skip_group(). `similar` is a group that may have the same names, or NULL. */
+ * by get_identity(). `similar` is a group that may have the same names, or NULL. */
 static struct kap_group *get_group(struct kap_instance *s, struct kap_reader *d, const struct kap_group *similar)
 {
     struct kap_dims dims = { .by_name = kap_get_le32(d, "flag") != 0 };
@@ -155,6 +168,13 @@ struct kap_saving {
     size_t node;
     /* The index in that node's `group_order` at which saving continues. */
     uint32_t at;
+    /* The number of each group plus 1, or 0 until it has an F record, by its index. It covers the groups that existed
+     * when the snapshot began, as no others are saved. It is NULL if the snapshot must have no short forms. */
+    uint32_t *group_numbers;
+    /* The length of `group_numbers`, and the number of F records. */
+    uint32_t group_limit, ngroups;
+    /* The index and the group's number in the latest F or A record. */
+    uint32_t last_order, last_group;
 };
 
 static int64_t read_clock_ns(void)
@@ -193,6 +213,45 @@ static void put_group_record(struct kap_buf *out, uint32_t number, uint32_t orde
     KAP_INVARIANT(to == out->p + out->n);
 }
 
+/* Appends the record of a group's state to the current piece, in a short form if those are allowed. */
+static void put_state_record(struct kap_saving *sv, uint32_t number, const struct kap_group_state *gs,
+                             struct kap_str blob)
+{
+    const struct kap_group *g = gs->group;
+    if (!sv->group_numbers) {
+        put_group_record(&sv->out, number, gs->order_index, g, blob);
+        return;
+    }
+    assert(g->index < sv->group_limit);
+    uint32_t *const known = &sv->group_numbers[g->index];
+    char *to = kap_buf_reserve(&sv->out, 1 + 4 * (size_t)KAP_U64_BYTES + (*known ? 0 : count_group_bytes(g)) + blob.n);
+    *to++ = *known ? RECORD_AGAIN : RECORD_FIRST;
+    to = kap_put_i64(kap_put_u64(to, number), (int64_t)gs->order_index - sv->last_order);
+    if (*known) {
+        to = kap_put_i64(to, (int64_t)*known - 1 - sv->last_group);
+    } else {
+        to = put_group(to, g);
+        *known = ++sv->ngroups;
+    }
+    to = kap_put_str(to, blob);
+    *to = '\0';
+    sv->out.n = (size_t)(to - sv->out.p);
+    sv->last_order = gs->order_index;
+    sv->last_group = *known - 1;
+}
+
+/* Appends a supplement of the group whose record was appended last. `order` is the value in place of the index. */
+static void put_supplement_record(struct kap_saving *sv, uint32_t order, const struct kap_group *g, struct kap_str blob)
+{
+    if (!sv->group_numbers) {
+        put_group_record(&sv->out, ROOT_NUMBER, order, g, blob);
+        return;
+    }
+    kap_buf_addc(&sv->out, RECORD_SUPPLEMENT);
+    kap_add_u64(&sv->out, order);
+    kap_add_str(&sv->out, blob);
+}
+
 /* Marks a group's state as saved, and appends its records to the current piece unless it has no data. */
 static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_group_state *gs)
 {
@@ -207,11 +266,11 @@ static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_gro
     if (bytes == 0)
         return;
     const uint32_t number = (uint32_t)n->gn->index;
-    put_group_record(&sv->out, number, gs->order_index, gs->group, kap_buf_str(&sv->blob));
+    put_state_record(sv, number, gs, kap_buf_str(&sv->blob));
     for (size_t i = 0; i < KAP_SUPPLEMENT_KINDS; i++)
         if (sv->supplements[i].n)
-            put_group_record(&sv->out, ROOT_NUMBER, SUPPLEMENT_BITS | kind_bits[i] | number, gs->group,
-                             kap_buf_str(&sv->supplements[i]));
+            put_supplement_record(sv, SUPPLEMENT_BITS | kind_bits[i] | number, gs->group,
+                                  kap_buf_str(&sv->supplements[i]));
 }
 
 void kap_saving_touch(struct kap_node *n, struct kap_group_state *gs)
@@ -281,6 +340,9 @@ void kap_instance_save_begin(struct kap_instance *s)
     kap_instance_save_end(s);
     s->save_count++;
     s->saving = KAP_NEW(struct kap_saving);
+    s->saving->group_limit = kap_groups_limit(s->groups);
+    if (!kap_saving_has_older_reader())
+        s->saving->group_numbers = KAP_ARRAY(uint32_t, (size_t)s->saving->group_limit + 1);
     save_nodes(s);
     save_annexes(s);
 }
@@ -301,7 +363,8 @@ static void prefetch_groups(const struct kap_node *n, uint32_t at)
         __builtin_prefetch(gs->data + n->run->group_size);
     }
     gs = kap_node_group_at(n, at + TAGS_AHEAD);
-    if (gs) {
+    const struct kap_saving *sv = n->instance->saving;
+    if (gs && !(sv->group_numbers && gs->group->index < sv->group_limit && sv->group_numbers[gs->group->index])) {
         __builtin_prefetch(gs->group->tags);
         const char *text = (const char *)(gs->group->tags->v + gs->group->dims->n);
         __builtin_prefetch(text);
@@ -379,6 +442,7 @@ void kap_instance_save_end(struct kap_instance *s)
     for (size_t i = s->saving->first; i < s->saving->n; i++)
         kap_buf_done(&s->saving->full_pieces[i]);
     kap_free(s->saving->full_pieces);
+    kap_free(s->saving->group_numbers);
     kap_buf_done(&s->saving->out);
     kap_buf_done(&s->saving->node_records);
     kap_buf_done(&s->saving->blob);
@@ -409,6 +473,101 @@ void kap_instance_save(struct kap_instance *s, struct kap_buf *out)
     while (!kap_instance_save_part(s, INT64_MAX, out))
         continue;
     kap_instance_save_end(s);
+}
+
+/* --- Reading records --- */
+
+/* A record as next_record() returns it. A short form is returned as the G record that it stands for. */
+struct record {
+    bool is_node;
+    uint32_t number;
+    struct kap_str blob;
+    /* Only a node record has a name and a lineage. */
+    struct kap_str name;
+    uint64_t lineage;
+    /* Only a group record has an index, and the encoded identity of its group. */
+    uint32_t order;
+    struct kap_str identity;
+};
+
+/* Reads the records of a snapshot in order. The owner frees `identities`. */
+struct record_reader {
+    struct kap_reader d;
+    /* The reader has stopped at a record of an unknown type, or one that refers to an unknown group. */
+    bool is_damaged;
+    /* The encoded identity of each group that has had an F record, by its number. */
+    struct kap_str *identities;
+    size_t ngroups, cap;
+    /* The index and the group's number in the latest F or A record. */
+    uint32_t last_order, last_group;
+};
+
+/* Returns a reader for the records of a snapshot, which finds none if the prefix is wrong. */
+static struct record_reader begin_records(struct kap_str snapshot)
+{
+    const bool has_prefix = kap_str_has_prefix(snapshot, KAP_STR("KS3"));
+    return (struct record_reader){ .d.in = has_prefix ? kap_strn(snapshot.p + 3, snapshot.n - 3) : KAP_STR("") };
+}
+
+/* Validates what put_group() has written, and returns those bytes. */
+static struct kap_str get_identity(struct kap_reader *d)
+{
+    const char *const begin = d->in.p;
+    (void)kap_get_le32(d, "flag");
+    (void)get_str(d);
+    for (uint64_t names = get_count(d); names > 0; names--)
+        (void)get_str(d);
+    for (uint64_t texts = (uint64_t)get_count(d) * 2; texts > 0; texts--)
+        (void)get_str(d);
+    return kap_strn(begin, (size_t)(d->in.p - begin));
+}
+
+/* Reads a record with one of the three short forms. */
+static void read_short_record(struct record_reader *in, uint8_t type, struct record *ret)
+{
+    if (type == RECORD_SUPPLEMENT) {
+        ret->order = (uint32_t)kap_get_u64(&in->d, "order");
+    } else {
+        ret->number = (uint32_t)kap_get_u64(&in->d, "node");
+        ret->order = in->last_order += (uint32_t)kap_get_i64(&in->d, "order");
+    }
+    if (type == RECORD_FIRST) {
+        KAP_GROW(in->identities, in->cap, in->ngroups + 1);
+        in->last_group = (uint32_t)in->ngroups;
+        in->identities[in->ngroups++] = get_identity(&in->d);
+    } else if (type == RECORD_AGAIN) {
+        in->last_group += (uint32_t)kap_get_i64(&in->d, "group");
+    }
+    ret->blob = kap_get_bytes(&in->d, "blob");
+    if (in->last_group < in->ngroups)
+        ret->identity = in->identities[in->last_group];
+    else
+        in->is_damaged = true;
+}
+
+/* Reads the next record. Returns false at the end, or if the rest is truncated or damaged. */
+static bool next_record(struct record_reader *in, struct record *ret)
+{
+    if (in->d.in.n == 0)
+        return false;
+    const uint8_t type = kap_get_byte(&in->d, "record");
+    *ret = (struct record){ .is_node = type == RECORD_NODE, .number = ROOT_NUMBER };
+    if (type == RECORD_NODE) {
+        ret->number = kap_get_le32(&in->d, "node");
+        ret->name = get_str(&in->d);
+        ret->lineage = kap_get_le64(&in->d, "lineage");
+        ret->blob = get_str(&in->d);
+    } else if (type == RECORD_GROUP) {
+        ret->number = kap_get_le32(&in->d, "node");
+        ret->order = kap_get_le32(&in->d, "order");
+        ret->identity = get_identity(&in->d);
+        ret->blob = get_str(&in->d);
+    } else if (type == RECORD_FIRST || type == RECORD_AGAIN || type == RECORD_SUPPLEMENT) {
+        read_short_record(in, type, ret);
+    } else {
+        in->is_damaged = true;
+    }
+    return !in->d.bad && !in->is_damaged;
 }
 
 /* --- Loading --- */
@@ -530,40 +689,24 @@ static struct kap_node *match_node(struct kap_instance *s, const struct loading 
     return found;
 }
 
-/* Reads a node record, matches it with a node of the instance, and loads the node-wide state. A record without a match
- * is an error unless the script was edited. */
-static enum kap_status read_node(struct kap_instance *s, struct loading *l, struct kap_reader *d, struct kap_error *err)
+/* Matches a node record with a node of the instance, and loads the node-wide state. A record without a match is an
+ * error unless the script was edited. */
+static enum kap_status read_node(struct kap_instance *s, struct loading *l, const struct record *r,
+                                 struct kap_error *err)
 {
-    const uint32_t number = kap_get_le32(d, "node");
-    const struct kap_str name = get_str(d);
-    const uint64_t lineage = kap_get_le64(d, "lineage");
-    const struct kap_str blob = get_str(d);
-    if (d->bad)
-        return fail_truncated(err);
+    const uint32_t number = r->number;
     if (number >= NODES_MAX || (number < l->numbers && l->by_number[number]))
         return kap_fail(err, KAP_EINVAL, "the snapshot is damaged");
     for (; l->numbers <= number; l->numbers++) {
         KAP_GROW(l->by_number, l->numbers_cap, l->numbers + 1);
         l->by_number[l->numbers] = NULL;
     }
-    struct kap_node *n = match_node(s, l, name, lineage, blob);
+    struct kap_node *n = match_node(s, l, r->name, r->lineage, r->blob);
     if (!n)
         return l->is_script_changed ? KAP_OK : kap_fail(err, KAP_EINVAL, "the snapshot is of another graph");
     l->by_number[number] = n;
     l->is_matched[n - s->nodes] = true;
-    return blob.n ? n->run->load(n, n->state, NULL, NULL, blob, err) : KAP_OK;
-}
-
-/* Skips a group's identity, and returns its blob. Fails the reader if they are truncated. */
-static struct kap_str skip_group(struct kap_reader *d)
-{
-    (void)kap_get_le32(d, "flag");
-    (void)get_str(d);
-    for (uint64_t names = get_count(d); names > 0; names--)
-        (void)get_str(d);
-    for (uint64_t texts = (uint64_t)get_count(d) * 2; texts > 0; texts--)
-        (void)get_str(d);
-    return get_str(d);
+    return r->blob.n ? n->run->load(n, n->state, NULL, NULL, r->blob, err) : KAP_OK;
 }
 
 /* Reads the annex of the node with this number, if a node of the instance gets its state. */
@@ -594,18 +737,15 @@ static void assign_supplement(const struct loading *l, struct group_record *r)
     r->order = l->v[l->n - 1].order;
 }
 
-/* Validates a group record, and adds it to the list of those to load if its node was matched. */
-static enum kap_status read_group(struct kap_instance *s, struct loading *l, struct kap_reader *d,
+/* Adds a group record to the list of those to load if its node was matched. */
+static enum kap_status read_group(struct kap_instance *s, struct loading *l, const struct record *record,
                                   struct kap_error *err)
 {
-    const uint32_t number = kap_get_le32(d, "node");
-    struct group_record r = { .order = kap_get_le32(d, "order") };
+    const uint32_t number = record->number;
+    struct group_record r = { .order = record->order, .identity = record->identity, .blob = record->blob };
     r.node = number < l->numbers ? l->by_number[number] : NULL;
-    const char *const identity = d->in.p;
-    r.blob = skip_group(d);
-    if ((number >= l->numbers && number != ROOT_NUMBER) || d->bad)
+    if (number >= l->numbers && number != ROOT_NUMBER)
         return fail_truncated(err);
-    r.identity = kap_strn(identity, (size_t)(r.blob.p - identity) - sizeof(uint32_t));
     if (number == ROOT_NUMBER && is_supplement(r.order))
         assign_supplement(l, &r);
     else if (number == ROOT_NUMBER && r.order & ANNEX_BIT)
@@ -661,22 +801,22 @@ static enum kap_status load_groups(struct kap_instance *s, const struct loading 
 
 /* Loads all records of a snapshot. The groups are loaded last and sorted, so that each node gets them in their original
  * order, and not in the order in which they were saved. */
-static enum kap_status load_records(struct kap_instance *s, struct kap_str records, bool changed, struct kap_error *err)
+static enum kap_status load_records(struct kap_instance *s, struct kap_str snapshot, bool changed,
+                                    struct kap_error *err)
 {
     struct loading l = { .is_script_changed = changed,
                          .is_matched = KAP_ARRAY(bool, s->n + 1),
                          .annexes = KAP_ARRAY(struct annex, s->n + 1) };
     kap_instance_note_arrival(s);
     enum kap_status st = KAP_OK;
-    for (struct kap_reader d = { .in = records }; d.in.n && st == KAP_OK;) {
-        const uint8_t record = kap_get_byte(&d, "record");
-        if (record == RECORD_NODE)
-            st = read_node(s, &l, &d, err);
-        else if (record == RECORD_GROUP)
-            st = read_group(s, &l, &d, err);
-        else
-            st = kap_fail(err, KAP_EINVAL, "the snapshot is damaged");
-    }
+    struct record_reader in = begin_records(snapshot);
+    for (struct record r; st == KAP_OK && next_record(&in, &r);)
+        st = r.is_node ? read_node(s, &l, &r, err) : read_group(s, &l, &r, err);
+    kap_free(in.identities);
+    if (in.d.bad)
+        st = fail_truncated(err);
+    else if (in.is_damaged)
+        st = kap_fail(err, KAP_EINVAL, "the snapshot is damaged");
     if (l.n && st == KAP_OK) {
         qsort(l.v, l.n, sizeof *l.v, compare_group_records);
         st = load_groups(s, &l, err);
@@ -694,54 +834,27 @@ enum kap_status kap_instance_load(struct kap_instance *s, struct kap_str data, b
 {
     if (!kap_str_has_prefix(data, KAP_STR("KS3")))
         return kap_fail(err, KAP_EINVAL, "not a snapshot of a task");
-    const enum kap_status st = load_records(s, kap_strn(data.p + 3, data.n - 3), changed, err);
+    const enum kap_status st = load_records(s, data, changed, err);
     kap_arena_reset(s->scratch);
     return st;
 }
 
 /* --- Finding and merging the nodes that keep their state --- */
 
-/* A record of either type, as next_record() returns it. */
-struct record {
-    /* The whole encoded record, and its blob. */
-    struct kap_str bytes, blob;
-    /* The number of the node that the record belongs to, which may be TRACKER_NUMBER. */
-    uint32_t number;
-    bool is_annex;
-    /* The name and the lineage are set only for a RECORD_NODE. */
-    struct kap_str name;
-    uint64_t lineage;
-};
-
-/* Returns the snapshot without its prefix, or an empty string if the prefix is wrong. */
-static struct kap_str strip_prefix(struct kap_str snapshot)
+/* Returns whether the record is the annex of a node. */
+static bool is_annex(const struct record *r)
 {
-    return kap_str_has_prefix(snapshot, KAP_STR("KS3")) ? kap_strn(snapshot.p + 3, snapshot.n - 3) : KAP_STR("");
+    return !r->is_node && r->number == ROOT_NUMBER && r->order & ANNEX_BIT && !is_supplement(r->order);
 }
 
-/* Reads the next record. Returns false at the end, or if the rest is damaged, which is reported only when the snapshot
- * is loaded. */
-static bool next_record(struct kap_reader *d, struct record *ret)
+/* Returns the number of the node that the record belongs to, which may be TRACKER_NUMBER. */
+static uint32_t get_owner(const struct record *r)
 {
-    const char *begin = d->in.p;
-    const bool is_node = kap_get_byte(d, "record") == RECORD_NODE;
-    ret->number = kap_get_le32(d, "node");
-    ret->is_annex = false;
-    if (is_node) {
-        ret->name = get_str(d);
-        ret->lineage = kap_get_le64(d, "lineage");
-        ret->blob = get_str(d);
-    } else {
-        const uint32_t order = kap_get_le32(d, "order");
-        ret->blob = skip_group(d);
-        ret->is_annex = ret->number == ROOT_NUMBER && order & ANNEX_BIT && !is_supplement(order);
-        if (ret->number == ROOT_NUMBER && is_supplement(order))
-            ret->number = order & ~(uint32_t)(SUPPLEMENT_BITS | KIND_BITS);
-        else if (ret->number == ROOT_NUMBER)
-            ret->number = ret->is_annex ? order ^ ANNEX_BIT : TRACKER_NUMBER;
-    }
-    ret->bytes = kap_strn(begin, (size_t)(d->in.p - begin));
-    return !d->bad;
+    if (r->is_node || r->number != ROOT_NUMBER)
+        return r->number;
+    if (is_supplement(r->order))
+        return r->order & ~(uint32_t)(SUPPLEMENT_BITS | KIND_BITS);
+    return is_annex(r) ? r->order ^ ANNEX_BIT : TRACKER_NUMBER;
 }
 
 /* Marks in `kept` the node that would get the state of the node record `r`. As in match_node(), a state goes to only
@@ -761,28 +874,29 @@ static void mark_kept(const struct kap_graph *g, const struct record *r, bool *k
 static bool has_other_source(const struct kap_graph_node *watcher, struct kap_str snapshot)
 {
     const uint64_t source = kap_watch_compute_hashes(watcher).source;
-    struct record r = { 0 };
+    struct record_reader in = begin_records(snapshot);
     struct annex annex;
-    bool has_other = false;
-    for (struct kap_reader d = { .in = strip_prefix(snapshot) }; next_record(&d, &r);) {
-        if (!r.is_annex || !decode_annex(r.blob, &annex) || !annex.watch.source)
+    bool has_same = false, has_other = false;
+    for (struct record r; !has_same && next_record(&in, &r);) {
+        if (!is_annex(&r) || !decode_annex(r.blob, &annex) || !annex.watch.source)
             continue;
-        if (annex.watch.source == source)
-            return false;
-        has_other = true;
+        has_same = annex.watch.source == source;
+        has_other = !has_same;
     }
+    kap_free(in.identities);
     return has_other;
 }
 
 bool *kap_snapshot_kept_nodes(struct kap_graph *g, struct kap_str snapshot)
 {
     bool *kept = KAP_ARRAY(bool, g->n + 1);
-    struct record r = { 0 };
+    struct record_reader in = begin_records(snapshot);
     kap_graph_settle(g);
     kap_plan_make(g);
-    for (struct kap_reader d = { .in = strip_prefix(snapshot) }; next_record(&d, &r);)
-        if (r.bytes.p[0] == RECORD_NODE)
+    for (struct record r; next_record(&in, &r);)
+        if (r.is_node)
             mark_kept(g, &r, kept);
+    kap_free(in.identities);
     for (size_t i = 0; i < g->n; i++)
         if (g->nodes[i]->watched && has_other_source(g->nodes[i], snapshot))
             kept[i] = false;
@@ -793,21 +907,39 @@ bool *kap_snapshot_kept_nodes(struct kap_graph *g, struct kap_str snapshot)
  * groups of both snapshots, because past points do not show the hosts that have been silent for long. */
 static bool is_merged(const struct kap_graph *g, const bool *kept, const struct record *r, bool is_of_kept)
 {
-    if (r->number >= g->n)
-        return r->number == TRACKER_NUMBER;
-    if (g->nodes[r->number]->watched && !kept[r->number])
-        return is_of_kept || r->bytes.p[0] == RECORD_GROUP;
-    return kept[r->number] == is_of_kept;
+    const uint32_t owner = get_owner(r);
+    if (owner >= g->n)
+        return owner == TRACKER_NUMBER;
+    if (g->nodes[owner]->watched && !kept[owner])
+        return is_of_kept || !r->is_node;
+    return kept[owner] == is_of_kept;
+}
+
+/* Appends a record in its long form, which does not depend on the records that a merge leaves out. */
+static void copy_record(struct kap_buf *out, const struct record *r)
+{
+    kap_buf_addc(out, r->is_node ? RECORD_NODE : RECORD_GROUP);
+    kap_add_le32(out, r->number);
+    if (r->is_node) {
+        put_str(out, r->name);
+        kap_add_le64(out, r->lineage);
+    } else {
+        kap_add_le32(out, r->order);
+        kap_buf_add(out, r->identity);
+    }
+    put_str(out, r->blob);
 }
 
 void kap_snapshot_merge(const struct kap_graph *g, const bool *kept, struct kap_str of_kept, struct kap_str of_others,
                         struct kap_buf *out)
 {
     const struct kap_str both[] = { of_kept, of_others };
-    struct record r = { 0 };
     kap_buf_adds(out, "KS3");
-    for (size_t i = 0; i < KAP_COUNT(both); i++)
-        for (struct kap_reader d = { .in = strip_prefix(both[i]) }; next_record(&d, &r);)
+    for (size_t i = 0; i < KAP_COUNT(both); i++) {
+        struct record_reader in = begin_records(both[i]);
+        for (struct record r; next_record(&in, &r);)
             if (is_merged(g, kept, &r, i == 0))
-                kap_buf_add(out, r.bytes);
+                copy_record(out, &r);
+        kap_free(in.identities);
+    }
 }

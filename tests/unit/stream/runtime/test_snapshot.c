@@ -2,6 +2,7 @@
 #include "soak.h"
 #include "stream/nodes/script.h"
 #include "stream/runtime/snapshot.h"
+#include "stream/runtime/supplements.h"
 
 static const char script[] =
     "var s = stream|from().measurement('m').groupBy('g')\n"
@@ -244,13 +245,14 @@ static void write_groups(struct kap_runner *rig, int first, int end, int64_t tim
 }
 
 /* A large state is saved in pieces. Those of groups that change during the saving wait in a queue. */
-TEST(a_state_of_many_pieces_is_complete)
+static void check_many_pieces(bool has_older_reader)
 {
     enum { GROUPS = 600, LEAST_BYTES = 1 << 20 };
     struct kap_graph *g = graph();
     struct kap_buf out[NODES_MAX] = { 0 };
     KAP_AUTO_BUF struct kap_buf at_once = { 0 }, parts = { 0 };
     struct kap_runner *rig = rig_of(g, out);
+    kap_saving_set_has_older_reader(has_older_reader);
     write_groups(rig, 0, GROUPS, 10000);
     kap_runner_save(rig, &at_once);
     assert_true(at_once.n > LEAST_BYTES);
@@ -258,12 +260,44 @@ TEST(a_state_of_many_pieces_is_complete)
     write_groups(rig, GROUPS / 4, GROUPS, 11000);
     while (!kap_runner_save_part(rig, &parts))
         continue;
-    assert_int_equal(parts.n, at_once.n);
+    kap_saving_set_has_older_reader(false);
+    /* The size of short records depends a little on their order. */
+    assert_in_range(parts.n, at_once.n, at_once.n + (has_older_reader ? 0 : at_once.n / 100));
     assert_same_state(g, &at_once, &parts);
     kap_runner_free(rig);
     for (size_t i = 0; i < g->n; i++)
         kap_buf_done(&out[i]);
     kap_graph_unref(g);
+}
+
+TEST(a_state_of_many_pieces_is_complete)
+{
+    check_many_pieces(true);
+    check_many_pieces(false);
+}
+
+static size_t count_occurrences(const struct kap_buf *snapshot, const char *text)
+{
+    size_t count = 0;
+    for (size_t at = 0; at + strlen(text) <= snapshot->n; at++)
+        count += memcmp(snapshot->p + at, text, strlen(text)) == 0;
+    return count;
+}
+
+/* The group has a state in three nodes and in the group tracker, and a supplement for sigma(). */
+TEST(a_group_is_named_once_unless_a_member_runs_the_previous_release)
+{
+    KAP_AUTO_BUF struct kap_buf snapshot = { 0 }, for_older = { 0 };
+    struct kap_runner *rig = script_rig("stream|from().groupBy('host')|derivative('v')|difference('v').as('v')"
+                                        "|alert().crit(lambda: sigma(\"v\") > 9.0)");
+    script_write(rig, "m,host=server01 v=1 1\nm,host=server01 v=2 2\nm,host=server01 v=4 3\nm,host=server01 v=8 4\n");
+    kap_runner_save(rig, &snapshot);
+    kap_saving_set_has_older_reader(true);
+    kap_runner_save(rig, &for_older);
+    kap_saving_set_has_older_reader(false);
+    assert_int_equal(count_occurrences(&snapshot, "server01"), 1);
+    assert_int_equal(count_occurrences(&for_older, "server01"), 5);
+    kap_runner_free(rig);
 }
 
 /* Damaged snapshots are errors, never worse. */
