@@ -48,7 +48,7 @@ enum { COLUMN_BYTES = sizeof(struct column) + CHUNK * sizeof(union kap_ring_cell
 
 /* The parts of a chunk that most chunks do not need, and that are therefore allocated separately. */
 struct extra {
-    /* The time of each point, or NULL while the points are evenly spaced. */
+    /* The time of each point, or NULL while the points are evenly spaced. It has as many slots as the first column. */
     int64_t *time_ns;
     /* The tag set that all points share. Is NULL if no tags are stored, or if `point_tags` has them. */
     const struct kap_tags *tags;
@@ -249,7 +249,7 @@ static void put_time(struct kap_ring *r, struct kap_ring_chunk *c, int64_t t_ns)
         return;
     struct extra *x = get_or_add_extra(r, c);
     if (!x->time_ns) {
-        int64_t *time_ns = KAP_ARRAY(int64_t, CHUNK);
+        int64_t *time_ns = KAP_ARRAY(int64_t, c->column.slots);
         r->bytes += CHUNK * sizeof *time_ns;
         for (uint32_t i = 0; i < n; i++)
             time_ns[i] = chunk_time(c, i);
@@ -300,6 +300,9 @@ static void grow_last_chunk(struct kap_ring *r)
         link = &(*link)->next;
     r->last = *link = kap_realloc(r->last, count_chunk_bytes(r->last_n + GROWTH_SLOTS));
     r->last->column.slots += GROWTH_SLOTS;
+    struct extra *x = r->last->extra;
+    if (x && x->time_ns)
+        x->time_ns = kap_realloc(x->time_ns, r->last->column.slots * sizeof *x->time_ns);
 }
 
 /* Returns the chunk for the next point. If the last chunk is full, it is compacted, grows, or gets a successor. */
