@@ -2,9 +2,9 @@
  * saves the states of all tasks. It may leave a state out if replaying the input log (the recent points on disk) from
  * the older checkpoint would restore it exactly.
  *
- * Each byte that the log writes earns one byte of credit for writing large states, and the state with the oldest
- * checkpoint is saved first. So each is saved once the log has grown by their total size, and the writing is spread
- * over the rounds. A state is saved earlier if its replay would be long, or if the log might not have all its points.
+ * The bytes that the log writes earn credit for writing large states, and the state with the oldest checkpoint is saved
+ * first. So each is saved once the log has grown by a little more than their total size, and the writing is spread over
+ * the rounds. A state is saved earlier if its replay would be long, or if the log might not have all its points.
  * internal.h declares the functions. */
 #include "tasks/internal.h"
 
@@ -16,9 +16,11 @@
 
 enum {
     /* A state of at least this size is large. */
-    LARGE_BYTES = 16 << 10,
+    LARGE_BYTES = 8 << 10,
     /* A smaller total of large states is not worth a longer replay. */
     MIN_TOTAL_BYTES = 4 << 20,
+    /* The bytes of credit that 100 bytes of the log earn. */
+    CREDIT_PERCENT = 80,
     /* A checkpoint is postponed for at most this many rounds. */
     MAX_POSTPONED_ROUNDS = 30,
     /* It is postponed for fewer rounds once there are this many points to replay: 10 minutes of 1,000 Telegraf
@@ -28,7 +30,7 @@ enum {
     /* Most points to replay: 5 minutes of 10,000 Telegraf hosts. */
     MAX_REPLAY_POINTS = 15000000,
     /* The points to replay may take this part of the log. With its default size, that is 11 million of Telegraf. */
-    LOG_DIVISOR = 3,
+    LOG_DIVISOR = 4,
 };
 
 void kap_tasks_note_graph(struct kap_tasks *t, struct kap_str id, struct kap_graph *graph)
@@ -102,8 +104,8 @@ void kap_tasks_postpone_large(struct kap_tasks *t, struct kap_round_task *v, siz
     int64_t total_bytes = 0;
     for (size_t i = 0; i < n; i++)
         total_bytes += is_candidate(&v[i]) ? (int64_t)v[i].running.saved_bytes : 0;
-    t->credit_bytes = KAP_MIN(t->credit_bytes + (int64_t)(now.written_bytes - t->log_at_last_round.written_bytes),
-                              total_bytes);
+    const int64_t logged_bytes = (int64_t)(now.written_bytes - t->log_at_last_round.written_bytes);
+    t->credit_bytes = KAP_MIN(t->credit_bytes + logged_bytes * CREDIT_PERCENT / 100, total_bytes);
     if (total_bytes >= MIN_TOTAL_BYTES && may_postpone(t)) {
         const struct kap_input_log_stats log = kap_input_log_stats(t->opt.backfill.log);
         bool is_credit_spent = false;

@@ -49,14 +49,14 @@ TEST_WITH(more_points_to_replay_allow_fewer_rounds, make_test_dir, drop_test_dir
     kap_input_log_close(log);
 }
 
-TEST_WITH(a_state_is_saved_before_its_points_take_a_third_of_the_log, make_test_dir, drop_test_dir)
+TEST_WITH(a_state_is_saved_before_its_points_take_a_quarter_of_the_log, make_test_dir, drop_test_dir)
 {
     struct kap_input_log *log;
     struct kap_error err;
     OK(kap_input_log_open(&(struct kap_input_log_options){ test_dir, 1 << 30, 0, &kap_clock_system }, &log, &err),
        &err);
-    assert_true(is_postponed(log, 1, 1000, 340 << 20));
-    assert_false(is_postponed(log, 1, 1000, 342 << 20));
+    assert_true(is_postponed(log, 1, 1000, 255 << 20));
+    assert_false(is_postponed(log, 1, 1000, 257 << 20));
     kap_input_log_close(log);
 }
 
