@@ -3,7 +3,7 @@
  * the older checkpoint would restore it exactly.
  *
  * The bytes that the log writes earn credit for writing large states, and the state with the oldest checkpoint is saved
- * first. So each is saved once the log has grown by a little more than their total size, and the writing is spread over
+ * first. So each is saved once the log has grown by about 1.4 times their total size, and the writing is spread over
  * the rounds. A state is saved earlier if its replay would be long, or if the log might not have all its points.
  * internal.h declares the functions. */
 #include "tasks/internal.h"
@@ -20,7 +20,7 @@ enum {
     /* A smaller total of large states is not worth a longer replay. */
     MIN_TOTAL_BYTES = 4 << 20,
     /* The bytes of credit that 100 bytes of the log earn. */
-    CREDIT_PERCENT = 80,
+    CREDIT_PERCENT = 70,
     /* A checkpoint is postponed for at most this many rounds. */
     MAX_POSTPONED_ROUNDS = 30,
     /* It is postponed for fewer rounds once there are this many points to replay: 10 minutes of 1,000 Telegraf

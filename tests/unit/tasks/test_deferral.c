@@ -60,6 +60,18 @@ TEST_WITH(a_state_is_saved_before_its_points_take_a_quarter_of_the_log, make_tes
     kap_input_log_close(log);
 }
 
+/* The log is so large that only the credit decides. The state has 1 GiB. */
+TEST_WITH(a_state_is_saved_when_the_log_has_earned_its_size, make_test_dir, drop_test_dir)
+{
+    struct kap_input_log *log;
+    struct kap_error err;
+    const struct kap_input_log_options options = { test_dir, UINT64_C(1) << 40, 0, &kap_clock_system };
+    OK(kap_input_log_open(&options, &log, &err), &err);
+    assert_true(is_postponed(log, 1, 1000, UINT64_C(1460) << 20));
+    assert_false(is_postponed(log, 1, 1000, UINT64_C(1465) << 20));
+    kap_input_log_close(log);
+}
+
 /* --- The first checkpoints after a crash --- */
 
 /* An input log without points, whose readers wait while this is set. */
