@@ -198,8 +198,6 @@ struct kap_active_alert {
     bool is_ended, has_pinned;
     /* The incident of the storm `indexed_storm_key` is acknowledged. */
     bool is_storm_acknowledged;
-    /* Only the sweep has set the row's timer (reconcile.c). */
-    bool is_swept : 1;
     /* The result of another row has changed an entry, which has to be logged and stored when the row is reconciled. */
     bool has_unlogged_change : 1;
 };

@@ -60,21 +60,15 @@ void kap_row_cancel_timer(struct kap_topics *ts, struct kap_active_alert *o)
     if (o->timer_slot)
         (void)kap_heap_remove(&ts->table.timers, o->timer_slot - 1);
     o->timer_slot = 0;
-    o->is_swept = false;
-}
-
-static void move_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns)
-{
-    kap_row_cancel_timer(ts, o);
-    o->wake_ns = at_ns;
-    kap_heap_push(&ts->table.timers, o);
 }
 
 void kap_row_set_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns)
 {
-    o->is_swept = false;
-    if (ts->table.is_leader && at_ns != INT64_MAX && !(o->timer_slot && o->wake_ns <= at_ns))
-        move_timer(ts, o, at_ns);
+    if (!ts->table.is_leader || at_ns == INT64_MAX || (o->timer_slot && o->wake_ns <= at_ns))
+        return;
+    kap_row_cancel_timer(ts, o);
+    o->wake_ns = at_ns;
+    kap_heap_push(&ts->table.timers, o);
 }
 
 void kap_topic_mark_changed(struct kap_topics *ts, struct kap_topic *t)
@@ -229,7 +223,6 @@ static void report_missed_wakeups(struct kap_topics *ts, const struct kap_effect
 /* Reconciles one row, and sets its timer for the next time that something may be due. */
 static void reconcile_row(struct kap_reconcile *v)
 {
-    const bool is_swept = v->alert->is_swept;
     kap_row_cancel_timer(v->ts, v->alert);
     encode_decisions(v->alert, &v->ts->table.before);
     kap_due_detect_lost_requests(v);
@@ -253,8 +246,6 @@ static void reconcile_row(struct kap_reconcile *v)
     kap_tasks_reconcile(v); /* It raises recoveries, which are logged as events of their own. */
     kap_row_set_timer(v->ts, v->alert, KAP_MAX(v->wake_ns, v->now_ns + 1));
     kap_reconcile_done(v);
-    if (is_swept)
-        report_missed_wakeups(v->ts, v->effects);
 }
 
 static bool is_escalating(const struct kap_active_alert *o)
@@ -365,26 +356,6 @@ static void schedule_affected_rows(struct kap_topics *ts, bool all, int64_t wall
     table->inhibition_changed = table->topics_changed = false;
 }
 
-/* Sets the timers of the rows whose turn in the sweep has come, so that a whole pass takes SWEEP_NS. A row whose timer
- * is about to fire keeps it, as it may be polling, or waiting for an inhibitor. */
-static void sweep_rows(struct kap_topics *ts, int64_t wall_ns)
-{
-    struct kap_alert_table *table = &ts->table;
-    if (wall_ns < table->sweep.began_ns || (wall_ns - table->sweep.began_ns >= SWEEP_NS && table->sweep.is_complete))
-        table->sweep = (struct kap_sweep){ .began_ns = wall_ns };
-    const double share = (double)(wall_ns - table->sweep.began_ns) / (double)SWEEP_NS;
-    while (!table->sweep.is_complete &&
-           (share >= 1 || (double)(table->sweep.nvisited + 1) <= share * (double)table->by_alert.n)) {
-        struct kap_active_alert *o = kap_table_next(&table->by_alert, &table->sweep.position);
-        table->sweep.nvisited++;
-        table->sweep.is_complete = !o;
-        if (!o || !may_have_work(o) || (o->timer_slot && o->wake_ns <= wall_ns + KAP_ROW_POLL_NS))
-            continue;
-        move_timer(ts, o, wall_ns);
-        o->is_swept = true;
-    }
-}
-
 /* --- The main loop --- */
 
 /* Returns whether the leader runs regularly, to look for changed definitions and to sweep. */
@@ -410,23 +381,50 @@ static void run_effects_unlocked(struct kap_topics *ts, struct kap_effects *effe
     kap_lock(&ts->lock);
 }
 
+/* Reconciles the row and runs the effects. Returns for how many rows of a batch that counts. */
+static size_t visit_row(struct kap_topics *ts, struct kap_active_alert *o, bool is_sweep)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_effects effects = { 0 };
+    struct kap_reconcile v = {
+        .ts = ts, .alert = o, .effects = &effects, .now_ns = kap_clock_wall(ts->opts.clock), .wake_ns = INT64_MAX
+    };
+    const size_t cost = 1 + o->topic->ndefined / HANDLERS_PER_ROW;
+    query_driver(&v, arena);
+    if (v.alert)
+        reconcile_row(&v);
+    if (is_sweep)
+        report_missed_wakeups(ts, &effects);
+    run_effects_unlocked(ts, &effects);
+    return cost;
+}
+
+/* Reconciles one batch of the rows whose turn in the sweep has come, so that a whole pass takes SWEEP_NS. A row whose
+ * timer is about to fire is left to that, as it may be polling, or waiting for an inhibitor. Returns whether further
+ * rows are due. */
+static bool sweep_rows(struct kap_topics *ts, int64_t wall_ns)
+{
+    struct kap_sweep *sweep = &ts->table.sweep;
+    if (wall_ns < sweep->began_ns || (wall_ns - sweep->began_ns >= SWEEP_NS && sweep->is_complete))
+        *sweep = (struct kap_sweep){ .began_ns = wall_ns };
+    const double share = (double)(wall_ns - sweep->began_ns) / (double)SWEEP_NS;
+    size_t n = 0;
+    while (n < BATCH_ROWS && !sweep->is_complete &&
+           (share >= 1 || (double)(sweep->nvisited + 1) <= share * (double)ts->table.by_alert.n)) {
+        struct kap_active_alert *o = kap_table_next(&ts->table.by_alert, &sweep->position);
+        sweep->nvisited++;
+        sweep->is_complete = !o;
+        if (o && may_have_work(o) && !(o->timer_slot && o->wake_ns <= wall_ns + KAP_ROW_POLL_NS))
+            n += visit_row(ts, o, true);
+    }
+    return n >= BATCH_ROWS;
+}
+
 /* Reconciles one batch of the rows whose timers have fired. */
 static void reconcile_due_rows(struct kap_topics *ts)
 {
-    for (size_t n = 0; n < BATCH_ROWS;) {
-        const int64_t now_ns = kap_clock_wall(ts->opts.clock);
-        if (get_row_deadline(ts) > now_ns)
-            return;
-        KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-        struct kap_effects effects = { 0 };
-        struct kap_active_alert *o = kap_heap_peek(&ts->table.timers);
-        struct kap_reconcile v = { .ts = ts, .alert = o, .effects = &effects, .now_ns = now_ns, .wake_ns = INT64_MAX };
-        n += 1 + o->topic->ndefined / HANDLERS_PER_ROW;
-        query_driver(&v, arena);
-        if (v.alert)
-            reconcile_row(&v);
-        run_effects_unlocked(ts, &effects);
-    }
+    for (size_t n = 0; n < BATCH_ROWS && get_row_deadline(ts) <= kap_clock_wall(ts->opts.clock);)
+        n += visit_row(ts, kap_heap_peek(&ts->table.timers), false);
 }
 
 /* Processes one batch of the groups that are due (groups.c). They wait while rows have to be reconciled at once,
@@ -459,12 +457,11 @@ static int64_t run_as_leader(struct kap_topics *ts, int64_t wall_ns)
     table->is_leader = true;
     table->ran_ns = wall_ns;
     schedule_affected_rows(ts, starts_over, wall_ns);
-    if (is_polling(ts))
-        sweep_rows(ts, wall_ns);
+    const bool is_sweep_behind = is_polling(ts) && sweep_rows(ts, wall_ns);
     reconcile_due_rows(ts);
     reconcile_due_groups(ts);
-    const bool has_changes = table->topics_changed || table->inhibition_changed;
-    return has_changes ? wall_ns : KAP_MIN(get_row_deadline(ts), kap_groups_get_deadline(ts));
+    const bool has_work = is_sweep_behind || table->topics_changed || table->inhibition_changed;
+    return has_work ? wall_ns : KAP_MIN(get_row_deadline(ts), kap_groups_get_deadline(ts));
 }
 
 void kap_topics_stop_leading(struct kap_topics *ts)
