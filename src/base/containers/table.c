@@ -187,9 +187,19 @@ void kap_table_remove(struct kap_table *t, uint64_t hash, const void *item)
     }
 }
 
+/* The items of successive slots are scattered in memory, so each would cost a miss of the processor's caches. */
+static void prefetch_later_item(const struct kap_table *t, size_t i)
+{
+    enum { SLOTS_AHEAD = 16, LINE_BYTES = 64, LINES = 3 };
+    const uint32_t number = i + SLOTS_AHEAD < t->nslots ? t->slots[i + SLOTS_AHEAD].item : 0;
+    for (size_t line = 0; number && number != TOMBSTONE && line < LINES; line++)
+        kap_prefetch((const void *)((uintptr_t)item_of(t, number) + line * LINE_BYTES));
+}
+
 void *kap_table_next(const struct kap_table *t, size_t *i)
 {
     while (*i < t->nslots) {
+        prefetch_later_item(t, *i);
         const uint32_t number = t->slots[(*i)++].item;
         if (number && number != TOMBSTONE)
             return item_of(t, number);
