@@ -394,6 +394,12 @@ TEST(an_incident_pages_exactly_while_it_has_an_unacknowledged_alert)
         play_seed(seeds[i], (struct site_options){ 0 });
 }
 
+/* One side has acknowledged an incident at the service, into which the other side has then sent a further alert. */
+TEST(a_merge_keeps_the_doubt_of_either_side_about_an_incident)
+{
+    play_seed(91005534, (struct site_options){ 0 });
+}
+
 /* The leader or the other side is killed during an attempt, a refuted alert has arrived, or an old message is late. */
 TEST(what_may_have_arrived_is_corrected)
 {

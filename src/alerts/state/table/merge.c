@@ -58,7 +58,9 @@ static void merge_entry(struct kap_nflog_entry *entry, struct side ours, struct 
     /* An acknowledgement counts from its request, which the merge may drop, and which one side may have undone. */
     const bool may_be_undone = entry->incident == KAP_INCIDENT_ACKNOWLEDGED && (ours.has_sent || theirs.has_sent) &&
                                !kap_nflog_is_contact(entry);
-    if (entry->destination.options && other->queued_ns && (other->incident != entry->incident || may_be_undone))
+    const bool has_doubt = other->incident == KAP_INCIDENT_STALE && other->is_due_again;
+    if (entry->destination.options && other->queued_ns &&
+        (other->incident != entry->incident || may_be_undone || has_doubt))
         kap_nflog_doubt_acknowledgement(entry);
     unite_keys(entry, &ours.entry, &theirs.entry);
 }
