@@ -27,9 +27,9 @@ enum {
      * hosts. */
     LONG_REPLAY_POINTS = 3000000,
     LONG_REPLAY_ROUNDS = 10,
-    /* Most points to replay: 5 minutes of 10,000 Telegraf hosts. */
-    MAX_REPLAY_POINTS = 15000000,
-    /* The points to replay may take this part of the log. With its default size, that is 11 million of Telegraf. */
+    /* Most points to replay: 2 minutes of 10,000 Telegraf hosts. */
+    MAX_REPLAY_POINTS = 6000000,
+    /* The points to replay may take this part of the log. */
     LOG_DIVISOR = 4,
 };
 

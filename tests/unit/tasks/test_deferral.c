@@ -43,9 +43,9 @@ TEST_WITH(more_points_to_replay_allow_fewer_rounds, make_test_dir, drop_test_dir
        &err);
     assert_true(is_postponed(log, 28, 2000000, 0));
     assert_false(is_postponed(log, 29, 2000000, 0));
-    assert_true(is_postponed(log, 8, 14000000, 0));
+    assert_true(is_postponed(log, 8, 5900000, 0));
     assert_false(is_postponed(log, 9, 3000000, 0));
-    assert_false(is_postponed(log, 1, 15000000, 0));
+    assert_false(is_postponed(log, 1, 6000000, 0));
     kap_input_log_close(log);
 }
 
