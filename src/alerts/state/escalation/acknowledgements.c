@@ -309,7 +309,10 @@ void kap_incident_note_result(struct kap_topics *ts, struct kap_active_alert *o,
         const struct kap_nflog_entry before = *m->entry;
         if (is_open && is_acknowledgement && is_success != (m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED))
             kap_nflog_doubt_acknowledgement(m->entry);
-        if (!is_acknowledgement && is_success && r->incident == KAP_INCIDENT_PAGING)
+        /* A page that leaves its own entry in doubt may have replaced the acknowledged incident all the same. */
+        const bool may_be_replaced = r->incident == KAP_INCIDENT_STALE && n->level != KAP_LEVEL_OK &&
+                                     m->entry->incident == KAP_INCIDENT_ACKNOWLEDGED;
+        if (!is_acknowledgement && is_success && (r->incident == KAP_INCIDENT_PAGING || may_be_replaced))
             kap_nflog_note_new_incident(m->entry);
         if (!is_acknowledgement && is_success && n->level == KAP_LEVEL_OK && kap_slot_is_holder(ts, o, m))
             kap_nflog_make_due_again(m->entry);

@@ -237,7 +237,8 @@ void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o, bo
         struct kap_nflog_entry *r = &o->nflog[i];
         if (!r->queued_ns || !kap_nflog_is_grouped(o, r))
             continue;
-        if (r->destination.options || (o->level != KAP_LEVEL_OK && !have_we_sent))
+        if (r->destination.options ||
+            (o->level != KAP_LEVEL_OK && (!have_we_sent || r->requested_level == KAP_LEVEL_OK)))
             kap_nflog_make_due_again(r);
         else if (o->level == KAP_LEVEL_OK)
             r->queued_ns = 0;
