@@ -15,6 +15,7 @@
 #include "cluster/alerts/alerts.h"
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/input/writes.h"
+#include "storage/stall.h"
 #include "stream/engine/budget.h"
 #include "stream/runtime/supplements.h"
 
@@ -246,8 +247,10 @@ enum kap_status kap_api_await_submitted(const struct kap_api *api, struct kap_er
         KAP_TRY(kap_api_check_senders_ready(api, err));
         return kap_fail(err, KAP_ESTATE, "the leader of the cluster has not confirmed this yet");
     }
-    /* A sender does not repeat a request that was accepted, so the request has to survive a crash of this server. */
-    kap_alerts_store_if_alone(api->alerts);
+    /* A sender does not repeat a request that was accepted, so the request has to survive a power cut. The other
+     * members may be down, or lose their power too. */
+    if (!kap_disk_is_stalled())
+        kap_alerts_await_stored(api->alerts);
     return KAP_OK;
 }
 

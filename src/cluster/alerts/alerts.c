@@ -20,7 +20,6 @@
 #include "cluster/alerts/dead_letters.h"
 #include "alerts/handlers/handlers.h"
 #include "storage/alert_db.h"
-#include "storage/stall.h"
 #include "tasks/task.h"
 #include <assert.h>
 #include <pthread.h>
@@ -443,12 +442,6 @@ void kap_alerts_await_stored(struct kap_alerts *a)
     if (kap_loop_call(a->opts.loop, store_if_needed, a) && kap_alert_db_has_queued(a->db) &&
         !kap_alert_db_is_failing(a->db))
         (void)kap_alert_db_flush(a->db, &ignored);
-}
-
-void kap_alerts_store_if_alone(struct kap_alerts *a)
-{
-    if (a->nmembers <= 1 && !kap_disk_is_stalled())
-        kap_alerts_await_stored(a);
 }
 
 void kap_alerts_close(struct kap_alerts *a)

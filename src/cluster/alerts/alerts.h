@@ -62,8 +62,6 @@ bool kap_alerts_await_logged(struct kap_alerts *a);
 /* Calls kap_alerts_await_logged(), and then waits until the pending events are on this member's disk. It does not wait
  * for a failing disk, and reports no failure. */
 void kap_alerts_await_stored(struct kap_alerts *a);
-/* Calls kap_alerts_await_stored() if this server has no other members, which would keep a copy of its alerts. */
-void kap_alerts_store_if_alone(struct kap_alerts *a);
 /* These two are called when the server stops. kap_alerts_store() passes all pending events and states to the outbox, on
  * the control loop's thread. kap_alerts_flush() waits until they are on disk. */
 void kap_alerts_store(struct kap_alerts *a);

@@ -190,6 +190,19 @@ class Disk(Site):
         thread.join()
         self.assertEqual(responses[0][0] // 100, 2)
 
+    def test_an_alert_that_a_follower_has_accepted_survives_the_kill_of_all_members(self):
+        self.scene = self.enterContext(Scene(BUILD, 2))
+        self.start()
+        wait_for('one view', lambda: all(member.stats('kapacitor_alerts')['view'] == 2 for member in self.scene.members))
+        self.server, = (member for member in self.scene.members if not member.stats('kapacitor_alerts')['leads'])
+        self.assertEqual(self.server.request('POST', '/v2/alerts', {'message': 'Backup', 'responders': [{'name': 'alertmanager'}]})[0], 202)
+        for member in self.scene.members:
+            member.process.kill()
+        for member in self.scene.members:
+            member.kill()
+            member.start()
+        wait_for('the alert is open', lambda: 'Backup' in self.server.request('GET', '/api/v2/alerts')[1])
+
     def test_what_nobody_repeats_is_synced_before_its_response(self):
         self.scene.allow_impairment(self.server, 'stalled-sync')
         self.start()

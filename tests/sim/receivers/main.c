@@ -400,6 +400,24 @@ TEST(a_merge_keeps_the_doubt_of_either_side_about_an_incident)
     play_seed(91005534, (struct site_options){ 0 });
 }
 
+/* A member that is left alone is killed just after it has sent the page. */
+TEST(an_accepted_alert_survives_the_kill_of_the_last_member)
+{
+    play_seed(101003830, (struct site_options){ 0 });
+}
+
+/* The other side resolves the group for an alert that has returned since, and is acknowledged. */
+TEST(a_late_recovery_of_a_returned_alert_does_not_resolve_its_group)
+{
+    play_seed(101008110, (struct site_options){ 0 });
+}
+
+/* The retried page of an alert that has ended replaces an incident whose other alert is acknowledged. */
+TEST(a_replaced_incident_is_acknowledged_again)
+{
+    play_seed(101010311, (struct site_options){ 0 });
+}
+
 /* The leader or the other side is killed during an attempt, a refuted alert has arrived, or an old message is late. */
 TEST(what_may_have_arrived_is_corrected)
 {

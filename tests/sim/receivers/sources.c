@@ -130,8 +130,7 @@ static void send_open_ended(struct member *m, enum alert alert, enum kap_level l
         kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
     kap_event_unref(ev);
     send_command(m, &command);
-    if (m->site->options.nmembers == 1) /* A single server stores such a request before it responds. */
-        kap_alerts_store(process_get_alerts(m->process));
+    kap_alerts_store(process_get_alerts(m->process)); /* A member stores such a request before it responds. */
 }
 
 /* --- All sources --- */
