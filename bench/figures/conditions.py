@@ -54,11 +54,15 @@ def describe_machine() -> str:
             f'Linux {platform.release().partition("-")[0]}')
 
 
+def describe_products() -> str:
+    return ', '.join(f'{name} {read_version(*command)}' for name, command in VERSION_COMMANDS.items())
+
+
 def read_conditions(build: Path, reference: Path) -> dict[str, str]:
     """What must be equal for all parts of one measurement."""
     return {'server': describe_server(build / 'cmd/kapacitord'), 'build': describe_build(build), 'machine': describe_machine(),
             'reference': describe_server(reference),
-            'other products': ', '.join(f'{name} {read_version(*command)}' for name, command in VERSION_COMMANDS.items())}
+            'other products': describe_products()}
 
 
 def count_other_ticks() -> int:
