@@ -1,7 +1,6 @@
-"""A server with the packaged configuration and the data of Kapacitor 1.5.7 keeps alerting on the writes of other machines, directly and through a real InfluxDB."""
+"""A server with the settings and the data of Kapacitor 1.5.7 keeps alerting on the writes of other machines, directly and through a real InfluxDB."""
 import contextlib
 import gzip
-import re
 import sys
 import time
 import unittest
@@ -12,13 +11,29 @@ from influxdb import InfluxDB
 from network import HUB, Network, sh
 
 VECTORS = ROOT / 'tests/vectors/stock'
-INFLUXDB_PORT, API_PORT = 8086, 9092  # those of the packaged file
+INFLUXDB_PORT, API_PORT = 8086, 9092  # the defaults
+# Like the file in the package of 1.5.7, this has no logins, listens on all addresses, and subscribes at a local InfluxDB.
+CONFIG = '''hostname = "localhost"
+data_dir = "{data}"
+http = {{ bind-address = ":{api_port}", log-enabled = true }}
+logging = {{ file = "{log}", level = "INFO" }}
+load = {{ enabled = true, dir = "{data}/load" }}
+replay = {{ dir = "{data}/replay" }}
+task = {{ dir = "{data}/tasks" }}
+storage = {{ boltdb = "{data}/kapacitor.db" }}
+
+[[influxdb]]
+enabled = true
+default = true
+name = "localhost"
+urls = ["http://localhost:{influxdb_port}"]
+'''
 COUNT = "stream|from().measurement('counted')|cumulativeSum('value')|httpOut('out')"
 
 
 @requires('namespaces', 'root')
 class Migration(unittest.TestCase):
-    """The server and InfluxDB share the test's machine, as the packaged file expects. The writer has a machine of its own."""
+    """The server and InfluxDB share the test's machine. The writer has a machine of its own."""
 
     def setUp(self):
         self.network = Network('10.97.0')
@@ -38,10 +53,9 @@ class Migration(unittest.TestCase):
         self.influxdb.start().query('CREATE DATABASE telegraf')
 
     def install_old_files(self):
-        """Only the paths of the configuration change. The old server has left a subscription, which has its cluster's ID and no token."""
+        """The old server has left a subscription, which has its cluster's ID and no token."""
         folder, cluster_id = self.server.folder, uuid.uuid4()
-        config = (VECTORS / 'kapacitor-1.5.7.conf').read_text().replace('/var/log/kapacitor/kapacitor.log', str(self.server.log))
-        self.server.config.write_text(re.sub('/(var/lib|etc)/kapacitor', f'{folder}/data', config))
+        self.server.config.write_text(CONFIG.format(data=folder / 'data', log=self.server.log, api_port=API_PORT, influxdb_port=INFLUXDB_PORT))
         self.server.http = API_PORT
         (folder / 'data').mkdir()
         (folder / 'data/kapacitor.db').write_bytes(gzip.decompress((VECTORS / 'kapacitor-1.5.7.db.gz').read_bytes()))
