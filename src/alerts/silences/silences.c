@@ -21,7 +21,7 @@ enum { WITHDRAWAL_SLOTS = 4096 };
 /* A silence, shared by all sets that contain it. */
 struct entry {
     _Atomic uint32_t refs;
-    bool covers_incident; /* It is an acknowledgement, and one of its alerts has that flag. */
+    bool covers_incident; /* The silence is an acknowledgement that covers the incident of one of its alerts. */
     struct kap_silence s;
 };
 

@@ -217,7 +217,7 @@ struct attempt {
     struct id_queue *queue;    /* The attempt is at this queue's first delivery, which stays queued meanwhile. */
     struct kap_event *ev;      /* The attempt holds its own reference to the event. */
     enum kap_page_state state; /* Either all attempts of a job are due, or none is and the job sends nothing. */
-    enum kap_verdict verdict;  /* What the handler has returned. */
+    enum kap_verdict verdict;  /* The verdict that the handler has returned. */
 };
 
 /* One request or message to an endpoint, which carries the attempts at one or more deliveries of a handler. */

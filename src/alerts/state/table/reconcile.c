@@ -239,11 +239,11 @@ static void reconcile_row(struct kap_reconcile *v)
     kap_stand_ins_reconcile(v);
     kap_escalation_reconcile(v); /* The people on call. */
     kap_storm_reconcile(v, v->effects->n > 0);
-    kap_acknowledgement_reconcile(v); /* It has to wait for the pages that were just queued. */
+    kap_acknowledgement_reconcile(v); /* Acknowledgements wait for the pages that were just queued. */
     kap_announcements_reconcile(v);
     kap_no_data_reconcile(v);
     log_decisions(v);
-    kap_tasks_reconcile(v); /* It raises recoveries, which are logged as events of their own. */
+    kap_tasks_reconcile(v); /* This step raises recoveries, which are logged as events of their own. */
     kap_row_set_timer(v->ts, v->alert, KAP_MAX(v->wake_ns, v->now_ns + 1));
     kap_reconcile_done(v);
 }
