@@ -46,7 +46,7 @@ enum {
     OVERLOADED_PASS_BYTES = 256 << 10,
     /* The lowest limit for the length of an overloaded queue. */
     MIN_QUEUE_LIMIT = 16,
-    /* While the thread is behind, an overloaded queue admits one write after this many refusals. */
+    /* While the thread is behind, an overloaded queue admits one write after this many refusals for each BEHIND_NS. */
     REFUSALS_PER_WRITE = 64,
     /* The highest limit for a database's pending writes: 250 typical writes of Telegraf, or 12 full batches. */
     MAX_PENDING_BYTES = 4 << 20,
@@ -69,11 +69,12 @@ struct kap_admission_queue {
     int64_t overloaded_until_ns, strict_until_ns;
     /* The length of `queued`, and its limit. The limit is 0 unless the queue is overloaded. */
     size_t length, limit;
-    /* No write was admitted during the whole wait of a refused one, as while a cluster has no leader. */
+    /* No write was admitted during the whole wait of a refused one although the thread was not behind, as while a
+     * cluster has no leader. */
     bool is_stalled;
     /* The number of writes that the queue has admitted. */
     uint64_t admitted;
-    /* The number of writes that it has refused since the latest of these. */
+    /* The number of writes that it has refused since any was admitted. */
     uint64_t refusals_in_a_row;
     /* A moving average of the size of the bodies. */
     size_t mean_bytes;
@@ -180,6 +181,16 @@ static bool is_full(const struct kap_admission_queue *q, size_t refusals)
     return q->limit && q->length >= q->limit - q->limit / (refusals + 2);
 }
 
+/* Returns whether an overloaded queue must admit nothing, because the thread is behind. The tasks would take the
+ * processor time that it needs to refuse writes and to serve operators, and clients that give up add to its work by
+ * connecting again. A few writes still pass, as clients that retry at once could keep the thread behind for ever. They
+ * become fewer as the lag grows, because one whole batch costs as much as dozens of refusals. */
+static bool must_yield(const struct kap_admission *a, const struct kap_admission_queue *q)
+{
+    return q->limit && a->lag_ns >= BEHIND_NS &&
+           q->refusals_in_a_row < (uint64_t)(REFUSALS_PER_WRITE * a->lag_ns / BEHIND_NS);
+}
+
 /* Counts the write as a reader of this pass, at most once. A client that sends slowly has no data in most passes, and
  * so delays no other. */
 static void count_reader(struct kap_admission *a, struct kap_admission_ticket *t)
@@ -232,12 +243,13 @@ static int64_t take_kernel_wait(const struct kap_request *rq, bool is_strict)
     return KAP_MAX(accept_ns, data_ns);
 }
 
-/* Ends the limit that a stall has left, which says nothing about the rate afterwards. */
-static void end_stall(struct kap_admission_queue *q)
+/* Records that a write is admitted. That ends the limit which a stall has left, as it says nothing about the rate. */
+static void note_admission(struct kap_admission_queue *q)
 {
     if (q->is_stalled)
         q->limit = 0;
     q->is_stalled = false;
+    q->refusals_in_a_row = 0;
 }
 
 /* Decides at its first piece whether a write is admitted, refused, or queued and suspended. */
@@ -256,10 +268,11 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
     const bool is_busy = KAP_MAX(a->readers, a->previous_readers) >= MAX_READERS ||
                          now_ns - a->pass_began_ns > MAX_PASS_NS;
     const bool is_hopeless = is_full(q, count_refusals(q, rq)) || waited_ns > MAX_QUEUED_NS;
-    const bool can_admit = !is_busy && !is_hopeless && TAILQ_EMPTY(&q->queued) && has_capacity(q, now_ns);
+    const bool can_admit = !is_busy && !is_hopeless && TAILQ_EMPTY(&q->queued) && has_capacity(q, now_ns) &&
+                           !must_yield(a, q);
     const bool is_admitted = can_admit || must_be_admitted(rq);
     if (can_admit)
-        end_stall(q);
+        note_admission(q);
     if (is_strict || !is_admitted)
         rq->start_mono = KAP_MIN(rq->start_mono, now_ns - waited_ns);
     if (is_admitted)
@@ -386,14 +399,6 @@ static void adapt_queue_limit(struct kap_admission_queue *q, const struct kap_ad
     q->limit = KAP_MAX(limit, (size_t)MIN_QUEUE_LIMIT);
 }
 
-/* Returns whether an overloaded queue must admit nothing, because the thread is behind. The tasks would take the
- * processor time that it needs to refuse writes and to serve operators, and clients that give up add to its work by
- * connecting again. A few writes still pass, as clients that retry at once could keep the thread behind for ever. */
-static bool must_yield(const struct kap_admission *a, const struct kap_admission_queue *q)
-{
-    return q->limit && a->lag_ns >= BEHIND_NS && q->refusals_in_a_row < REFUSALS_PER_WRITE;
-}
-
 /* Admits or refuses the queued writes of one database, oldest first. Unless it must yield, a queue with capacity admits
  * at least one write in each pass, so that long bodies for other databases cannot starve it. It admits no more while
  * connections wait in the listen queue, where they cannot be refused; a pass that has accepted the maximum indicates
@@ -406,7 +411,7 @@ static void serve_queue(struct kap_admission *a, struct kap_admission_queue *q, 
         struct kap_admission_ticket *t = &rq->ticket;
         t->queued_ns = now_ns - t->since_ns;
         if (t->queued_ns > MAX_QUEUED_NS) {
-            q->is_stalled = q->admitted == t->admitted_before;
+            q->is_stalled = q->admitted == t->admitted_before && a->lag_ns < BEHIND_NS;
             adapt_queue_limit(q, t);
             refuse_for_lack_of_time(rq, now_ns);
         } else if (kap_request_is_stopping(rq) ||
@@ -414,9 +419,8 @@ static void serve_queue(struct kap_admission *a, struct kap_admission_queue *q, 
             refuse_write(rq);
         } else if (can_admit) {
             t->stage = KAP_ADMISSION_READING;
-            end_stall(q);
+            note_admission(q);
             q->admitted++;
-            q->refusals_in_a_row = 0;
             adapt_queue_limit(q, t);
             count_reader(a, t);
             can_admit = a->previous_readers + a->readers < max_readers && a->accepted < KAP_ACCEPTS_PER_PASS &&

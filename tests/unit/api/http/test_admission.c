@@ -363,6 +363,33 @@ ADMISSION_TEST(a_thread_that_stays_behind_still_admits_some_writes)
     assert_int_equal(pass_with_lag(BEHIND_NS, REFUSALS_PER_WRITE / 2), 1);
 }
 
+/* Plays a thread that needs 80 % of its time just to refuse all writes, and 35 times as long to process one. It begins
+ * with more than MAX_QUEUED_NS of writes in the kernel. If it stayed there, any other work would make clients give up.
+ */
+ADMISSION_TEST(a_thread_with_little_time_to_spare_catches_up_and_admits_some_writes)
+{
+    const int64_t gap_ns = 10 * KAP_MS, refusal_ns = 8 * KAP_MS, processing_ns = 35 * refusal_ns;
+    static struct kap_connection clients[WRITES_MAX];
+    size_t admitted = 0;
+    overload_queue();
+    commit_writes(SIZE_MAX);
+    int64_t arrival_ns = world.now_ns - MAX_QUEUED_NS - BEHIND_NS;
+    while (world.n + MAX_READERS <= WRITES_MAX) {
+        for (int i = 0; i < MAX_READERS && arrival_ns <= world.now_ns; i++, arrival_ns += gap_ns) {
+            clients[world.n] = (struct kap_connection){ .data_age_ns = world.now_ns - arrival_ns };
+            send_write(&clients[world.n], BATCH_BYTES);
+            world.now_ns += refusal_ns;
+        }
+        pass_time(KAP_MS);
+        const size_t pending = count_writes(KAP_ADMISSION_PENDING);
+        world.now_ns += (int64_t)pending * processing_ns;
+        admitted += pending;
+        commit_writes(pending);
+    }
+    assert_in_range(world.now_ns - arrival_ns, 0, TARGET_QUEUED_NS);
+    assert_in_range(admitted, 10, WRITES_MAX);
+}
+
 /* Lets a queued write be refused while no other is admitted or committed. */
 static void stall_queue(void)
 {
