@@ -68,6 +68,7 @@ sources += files(
     'table/table.c',
     'table/threads.c',
     'topics/compaction.c',
+    'topics/handler_list.c',
     'topics/predicted_route.c',
     'topics/recipients.c',
     'topics/routing.c',
@@ -78,4 +79,5 @@ sources += files(
     'topics/topics_handlers.c',
     'topics/topics_inline.c',
     'topics/topics_json.c',
+    'topics/unmatched.c',
 )

@@ -42,6 +42,6 @@ void kap_topics_explain_inhibition(const struct kap_topics *ts, const struct kap
 struct kap_active_alert;
 /* Returns whether the handler was not sent the open alert, and will not be sent it before the alert's next event. The
  * caller holds the lock of the topics. */
-bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_active_alert *o);
+bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_active_alert *row);
 
 #endif

@@ -301,18 +301,25 @@ void kap_defined_done(struct kap_defined_handler *d);
 /* Calls the option precheck_failed() if the handler's events cannot be delivered. The caller must not hold the lock. */
 void kap_topics_precheck(const struct kap_topics *ts, struct kap_str topic, const struct kap_handler *h);
 
-/* --- routing.c: fallback handlers and unmatched alerts; these leave the state of match expressions unchanged --- */
+/* --- routing.c: which handlers would match; these leave the state of match expressions unchanged --- */
+/* Returns whether the handler would match the event as the start of a new alert. So a handler with changed() in its
+ * `match` stays responsible for an alert while the level stays the same. */
+bool kap_handler_is_responsible(const struct kap_handler *h, const struct kap_event *ev);
+/* Returns whether the handler's `match` can be evaluated for the event. It cannot during a quarantine. */
+bool kap_handler_can_evaluate(const struct kap_handler *h, const struct kap_event *ev);
 /* Returns whether the topic's fallback handlers match the event, because no other handler does. */
 bool kap_topic_needs_fallback(const struct kap_topic *t, const struct kap_event *ev);
 /* Appends why the handler does not match the event, and returns true. Returns false if it does match. `match` is the
  * text of the handler's expression. */
 bool kap_topic_explain_mismatch(const struct kap_topic *t, const struct kap_handler *h, const char *match,
                                 const struct kap_event *ev, struct kap_buf *out);
+
+/* --- unmatched.c: open alerts that no handler matches --- */
 /* Returns whether the open row needs somebody's attention, but no handler in any topic of its alert matches it. */
-bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns);
+bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *row, int64_t wall_ns);
 /* Returns whether an unmatched row is left out on purpose, which means that the `match` of each handler in the topics
  * of its alert can be evaluated, and is false. */
-bool kap_row_is_filtered(struct kap_topics *ts, const struct kap_active_alert *o);
+bool kap_row_is_filtered(struct kap_topics *ts, const struct kap_active_alert *row);
 
 /* --- topics_inline.c: the handlers in scripts --- */
 /* Returns whether the topic is anonymous, and this member lacks the inline handlers that its script has in this run of
