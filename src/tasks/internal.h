@@ -457,12 +457,14 @@ struct kap_round_task {
 void kap_tasks_save_after_replays(struct kap_tasks *t, struct kap_str id);
 
 /* --- Postponing the checkpoints of large states (checkpoint_deferral.c) --- */
-/* Sets `lookback_ns` and `is_replayable` of a task that has just started. */
-void kap_tasks_note_graph(struct kap_tasks *t, struct kap_str id, struct kap_graph *graph);
 /* Returns the present counters of the input log, which are zero if there is no log. */
 struct kap_input_log_sample kap_tasks_sample_input_log(const struct kap_tasks *t);
 /* Sets `is_postponed` for the tasks that this round can leave out. May reorder `v`. Runs on the save timer. */
 void kap_tasks_postpone_large(struct kap_tasks *t, struct kap_round_task *v, size_t n);
+
+/* --- What tasks need from the input log (log_coverage.c) --- */
+/* Sets `lookback_ns` and `is_replayable` of a task that has just started. */
+void kap_tasks_note_graph(struct kap_tasks *t, struct kap_str id, struct kap_graph *graph);
 /* Raises or ends the problem that the input log is too small for the longest lookback of any task. Runs on the save
  * timer. */
 void kap_tasks_check_log_coverage(const struct kap_tasks *t, const struct kap_round_task *v, size_t n);

@@ -21,6 +21,7 @@ sources += files(
     'view.c',
     'checkpoints/checkpoint.c',
     'checkpoints/checkpoint_deferral.c',
+    'checkpoints/log_coverage.c',
     'checkpoints/parked_state.c',
     'checkpoints/positions.c',
     'checkpoints/task_checkpoints.c',
