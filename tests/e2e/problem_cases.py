@@ -928,6 +928,7 @@ def create_the_first_admin_beside_a_local_writer(scene):
 def write_through_a_proxy(scene):
     first = scene.first
     scene.start()
+    first.post('/tokens', {'name': 'telegraf', 'permissions': ['write_points']})
     first.write = lambda lines, **options: first.request('POST', '/write?db=machine', lines, {'X-Forwarded-For': '192.0.2.7'})
     feeder = scene.feed('m v=0')
     yield {}

@@ -7,6 +7,7 @@
 #include "base/encoding/percent.h"
 #include "base/memory/mem.h"
 #include "base/threads/lock.h"
+#include "config/definitions/tokens.h"
 
 #include <stdlib.h>
 
@@ -83,6 +84,19 @@ void kap_guests_free(struct kap_guests *g)
 bool kap_guests_site_has_admin(const struct kap_guests *g)
 {
     return g->has_sso_admins || kap_users_has_admin(g->users);
+}
+
+bool kap_guests_site_has_credentials(const struct kap_guests *g)
+{
+    if (kap_guests_site_has_admin(g))
+        return true;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_user *users;
+    struct kap_token *tokens;
+    size_t nusers;
+    if (kap_users_list(g->users, KAP_STR(""), 0, 1, arena, &users, &nusers, NULL) == KAP_OK && nusers > 0)
+        return true;
+    return kap_tokens_list(g->users, &(struct kap_token_filter){ 0 }, arena, &tokens) > 0;
 }
 
 bool kap_request_is_sending(const struct kap_request *rq)
@@ -282,7 +296,8 @@ static bool is_of_kind(const struct guest *guest, enum kap_guest_kind kind, int6
 static bool is_forgotten(const struct guest *guest, int64_t wall_ns)
 {
     /* A refused job may run only once a day. */
-    const int64_t seen_ns = guest->refusal ? guest->refused_ns : guest->accepted_ns;
+    const bool is_stranger = !guest->accepted_ns && !guest->is_local;
+    const int64_t seen_ns = guest->refusal || is_stranger ? guest->refused_ns : guest->accepted_ns;
     return wall_ns > guest->trying_until_ns && seen_ns <= wall_ns - MEMORY_NS;
 }
 

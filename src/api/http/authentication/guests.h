@@ -23,6 +23,8 @@ void kap_guests_free(struct kap_guests *g); /* Accepts NULL. */
 
 /* Returns whether the site has an admin, which ends the rights of loopback connections. */
 bool kap_guests_site_has_admin(const struct kap_guests *g);
+/* Returns whether the site has any user or API token, or admins by single sign-on. */
+bool kap_guests_site_has_credentials(const struct kap_guests *g);
 /* Returns whether the request writes points, posts alerts or pings a heartbeat. */
 bool kap_request_is_sending(const struct kap_request *rq);
 /* Returns what the caller may do as a guest. The result has no name, and is an admin if the caller is the owner. */

@@ -48,24 +48,36 @@ static void report_refused_sender(struct kap_str sender, const char *database, c
                           KAP_STR_ARG(sender), refusal);
 }
 
-void kap_problems_check_guests(const struct kap_api *api)
+/* Raises a problem that pages for the guests that have lost their access, and a warning for strangers. A site that has
+ * given nobody credentials cannot tell them apart, because it may have lost its data, as a container without a volume
+ * does. So it also pages for a stranger that keeps sending. */
+static void check_refused_guests(const struct kap_api *api, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf locked_out = { 0 }, strangers = { 0 };
-    if (!api->guests)
-        return;
-    const int64_t now_ns = kap_clock_wall(api->clock);
-    const int64_t refused_for_ns = kap_guests_list(api->guests, KAP_GUEST_LOCKED_OUT, now_ns, &locked_out);
-    (void)kap_guests_list(api->guests, KAP_GUEST_STRANGER, now_ns, &strangers);
+    int64_t refused_for_ns = kap_guests_list(api->guests, KAP_GUEST_LOCKED_OUT, now_ns, &locked_out);
+    const int64_t stranger_refused_for_ns = kap_guests_list(api->guests, KAP_GUEST_STRANGER, now_ns, &strangers);
+    if (stranger_refused_for_ns >= ALERT_AFTER_REFUSALS_NS && !kap_guests_site_has_credentials(api->guests)) {
+        kap_buf_addf(&locked_out, "%s%s", locked_out.n ? ", " : "", strangers.p);
+        refused_for_ns = stranger_refused_for_ns;
+    } else if (strangers.n) {
+        kap_problem_raise(KAP_PROBLEM_TOKENS_MISSING, KAP_STR("refused"),
+                          "points, alerts or pings from %s are refused, because they have no credentials that work",
+                          strangers.p);
+    }
     if (locked_out.n)
         kap_problem_raise(KAP_PROBLEM_PASSWORD_REFUSED, KAP_STR(KAP_ANONYMOUS),
                           "points, alerts or pings from %s are refused, because they have no credentials",
                           locked_out.p);
     if (refused_for_ns >= ALERT_AFTER_REFUSALS_NS)
         kap_problem_limit_delay(KAP_PROBLEM_PASSWORD_REFUSED, KAP_STR(KAP_ANONYMOUS), 0);
-    if (strangers.n)
-        kap_problem_raise(KAP_PROBLEM_TOKENS_MISSING, KAP_STR("refused"),
-                          "points, alerts or pings from %s are refused, because they have no credentials that work",
-                          strangers.p);
+}
+
+void kap_problems_check_guests(const struct kap_api *api)
+{
+    if (!api->guests)
+        return;
+    const int64_t now_ns = kap_clock_wall(api->clock);
+    check_refused_guests(api, now_ns);
     kap_guests_each_refused_sender(api->guests, now_ns, report_refused_sender);
     check_anonymous(api, now_ns);
 }

@@ -68,6 +68,7 @@ static const struct kap_route routes[] = {
     { "GET", "/storage/backup", worker_route, 0, 0 },
     { "POST", "/write", suspending_route, KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS, 0, "db" },
     { "POST", "//write", suspending_route, KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS, 0, "db" },
+    { "POST", "/send", worker_route, KAP_FOR_SENDERS, 0 },
     { "POST", "/tasks", worker_route, KAP_FOR_API, 0 },
     { "POST", "/look", worker_route, KAP_FOR_API | KAP_FOR_READERS, 0 },
     { "GET", "/tasks", worker_route, KAP_FOR_API, 0 },
@@ -79,8 +80,16 @@ static const struct kap_route routes[] = {
     { 0 },
 };
 
+static _Atomic int64_t skipped_ns;
+
+static int64_t read_skipping_clock(void *ctx)
+{
+    return kap_clock_wall(&kap_clock_system) + skipped_ns;
+}
+
 static int start(void **cmocka_state)
 {
+    static const struct kap_clock clock = { read_skipping_clock, read_skipping_clock, NULL };
     struct kap_error err;
     kap_log_set_level(KAP_LOG_INFO);
     definitions = kap_definitions_memory_new();
@@ -90,7 +99,8 @@ static int start(void **cmocka_state)
        &err);
     OK(kap_users_grant_subscription(users, KAP_STR("abc"), KAP_STR("telegraf"), &err), &err);
     guests = kap_guests_new(users, false);
-    auth = kap_auth_new(users, guests, &(const struct kap_str){ "", 0 }, &kap_clock_system);
+    auth = kap_auth_new(users, guests, &(const struct kap_str){ "", 0 }, &clock);
+    skipped_ns = 0;
     h = kap_httpd_new(&(struct kap_httpd_options){ .bind_address = KAP_STR("127.0.0.1:0"), .log_requests = true });
     kap_httpd_add(h, routes, NULL);
     kap_auth_install(auth, h);
@@ -280,6 +290,19 @@ TEST_WITH(without_an_admin_this_process_itself_may_only_send, start, stop)
     CALLS(port, "POST", "/kapacitor/v1/users", NULL, "x", 401, NULL);
     CALLS(port, "POST", "/write?db=d", NULL, "m v=1", 200, "later");
     CALLS(port, "POST", "/write?db=d", "X-Forwarded-Proto: https\r\n", "m v=1", 401, NULL);
+}
+
+TEST_WITH(a_refused_job_that_runs_every_hour_is_named, start, stop)
+{
+    KAP_AUTO_BUF struct kap_buf names = { 0 };
+    for (int run = 0; run < 3; run++) {
+        skipped_ns += KAP_HOUR;
+        (void)kap_guests_list(guests, KAP_GUEST_STRANGER, read_skipping_clock(NULL), &names);
+        assert_int_equal(names.n, 0);
+        CALLS(port, "POST", "/kapacitor/v1/send", "X-Forwarded-For: 192.0.2.7\r\n", "x", 401, NULL);
+    }
+    assert_true(kap_guests_list(guests, KAP_GUEST_STRANGER, read_skipping_clock(NULL), &names) >= KAP_HOUR);
+    assert_string_equal(names.p, "127.0.0.1");
 }
 
 TEST_WITH(the_access_log_names_the_user_and_no_password, start, stop)
