@@ -82,6 +82,19 @@ class SharedIds(unittest.TestCase):
         chat.status = 200
         wait_equal('the levels', lambda: [d.event['level'] for d in chat.all()], ['CRITICAL', 'WARNING'], seconds=40)
 
+    def test_a_rule_that_replaces_another_pages_despite_its_acknowledgement(self):
+        """The alert table cannot tell this from a renamed task, because it does not know the conditions."""
+        pager = self.add_handler('ops')
+        rule = "stream|from().measurement('disk').groupBy('host')|alert().crit(lambda: \"%s\" > 90).stateChangesOnly().topic('ops')"
+        self.server.define('space', rule % 'space')
+        self.server.write('disk,host=a space=99,inodes=1')
+        wait_for('the page', pager.all)
+        self.server.post('/alerts/take', {'alerts': [{'topic': 'ops', 'id': 'disk:host=a'}], 'by': 'ann'})
+        self.server.request('DELETE', '/kapacitor/v1/tasks/space')
+        self.server.define('inodes', rule % 'inodes')
+        self.server.write('disk,host=a space=1,inodes=99')
+        wait_equal('the pages', lambda: [d.event['level'] for d in pager.all()][:2], ['CRITICAL', 'CRITICAL'])
+
     def test_why_names_the_topics_that_an_alert_was_published_to(self):
         self.add_handler('chain')
         for handler, kind, options in (('drop', 'publish', {'topics': []}), ('forward', 'publish', {'topics': ['chain']}),
