@@ -88,6 +88,7 @@ sources += files(
     'sources/batch.c',
     'sources/from.c',
     'sources/lateness.c',
+    'sources/old_points.c',
     'sources/query.c',
     'sources/query_flux.c',
     'sources/query_intervals.c',

@@ -6,7 +6,7 @@
  * message on if the node has no callback for it.
  *
  * A message takes a *slow path* (kap_instance.uses_slow_path) if it is timed, if its path through the graph is
- * recorded, or if it is replayed in a crash recovery. */
+ * recorded, if it is replayed in a crash recovery, or if it is an old point. */
 #include "stream/runtime/instance.h"
 #include "stream/runtime/timing.h"
 #include "stream/runtime/trace.h"
@@ -100,6 +100,8 @@ static __attribute__((noinline)) void deliver_point_slowly(struct kap_node *n, v
                                                            int in)
 {
     struct kap_instance *s = n->instance;
+    if (s->old_point && !s->old_point->admit(s->old_point, n->gn))
+        return;
     if (choose_handling(n) == KAP_PAST_PASSES)
         kap_emit_point(n, p);
     if (choose_handling(n) != KAP_PAST_RUNS)
@@ -205,7 +207,7 @@ void kap_emit_point(struct kap_node *n, const struct kap_point *p)
     kap_failing_hosts_note_success(n, p->group);
     if (n->capture && n->capture->point)
         n->capture->point(n->capture->ctx, p);
-    if (n->watch)
+    if (n->watch && !n->instance->old_point)
         kap_watch_emitted(n, p->group, 1, p->time_ns);
     for (size_t i = 0; i < n->nout; i++) {
         kap_counter_add(&n->out[i].count, 1);

@@ -102,6 +102,14 @@ struct kap_watch_hashes {
     uint64_t measurements;
 };
 
+/* An old point on its way through the task (stream/nodes/sources/old_points.h). It takes the slow path. */
+struct kap_old_point {
+    /* Returns whether the node gets the point. */
+    bool (*admit)(struct kap_old_point *old, const struct kap_graph_node *node);
+    /* The point has raised an event, or was given to a window. */
+    bool is_used;
+};
+
 /* One node of a running task. The fields that every message needs come first, so that they share cache lines. */
 struct kap_node {
     /* The callbacks of the node's type. */
@@ -232,6 +240,8 @@ struct kap_instance {
     int64_t timer_due_ns;
     /* The path of the current message. It is recorded only on the slow path. */
     const struct kap_message_cause *cause;
+    /* Describes the current message if it stems from an old point, and is NULL otherwise. */
+    struct kap_old_point *old_point;
     /* The trace that follows a sample of the messages, or NULL. */
     struct kap_trace *trace;
     /* The snapshot that is being taken in parts, or NULL. */

@@ -241,10 +241,16 @@ struct usable_data {
     int64_t outage_ns;
     /* The group has had an outage above the node, and the messages from this data time on follow it. Otherwise 0. */
     int64_t returned_ns;
+    /* The data time of the first unusable message after `time_ns`, or 0. */
+    int64_t unusable_ns;
+    /* The gap before `time_ns` if it was a pause or preceded the alert, and otherwise 0. */
+    int64_t pause_ns;
     /* When the latest message arrived, and the time that the alert shows as "no data since", or 0. */
     uint32_t arrival_s, silent_since_s;
-    /* An outage has ended, so the next event that is not OK reports a new problem. */
+    /* An outage or a pause has ended, so the next event that is not OK reports a new problem. */
     bool is_renewal_due;
+    /* No usable point was OK shortly before the alert, so its field may exist only during a failure. */
+    bool began_without_ok;
 };
 
 /* The extra state of an event ID that is not OK, or whose node detects flapping. */
@@ -444,6 +450,8 @@ static inline void alert_note_routine_data(struct usable_data *d, int64_t time_n
 /* Records a usable message of an ID that is ALERTED. It ends the alert's silence, or makes a renewal due. */
 void alert_note_data(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg, int64_t time_ns,
                      enum kap_level level);
+/* Records a message whose level cannot be determined, for example because it lacks the field of the condition. */
+void alert_note_unusable(struct kap_node *n, struct group *g, const struct kap_group *kg, int64_t time_ns);
 /* Prepares the alert table for the event that renews the alert. Call it before the state records that event. */
 void alert_announce_renewal(struct kap_node *n, struct state *s, struct alerted *a, const struct kap_group *kg);
 

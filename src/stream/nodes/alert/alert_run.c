@@ -67,6 +67,8 @@ static bool is_skipped(struct kap_node *n, struct state *s, const struct kap_ale
 static void send_event(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                        const struct kap_alert_verdict *v, struct kap_event *ev)
 {
+    if (n->instance->old_point)
+        n->instance->old_point->is_used = true;
     if (!alert_is_replaying(n) || !alert_replay_event(n, s, g, kg, v, ev))
         alert_collect(n, s, g, ev);
 }
@@ -162,6 +164,12 @@ static void restore_level(struct kap_node *n, struct state *s, struct group *g, 
     kap_event_unref(ev);
 }
 
+/* Returns true if the level would raise or confirm an alert, which is all that an old point may do. */
+static bool shows_problem(const struct group *g, enum kap_level level)
+{
+    return level != KAP_LEVEL_OK && level >= alert_current_level(g);
+}
+
 /* Determines the level of a point. If an event is due, it sends the event and passes the point on. A problem that only
  * an overtaken point shows is still reported, and then ended, as if the points had come in their order. */
 static void evaluate_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
@@ -170,7 +178,7 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
     const bool precedes_end = alert_follow_table_end(n, s, g, sub, p->time_ns);
     const enum level_certainty certainty = alert_evaluate_level(n, s, p, g, &v.level);
-    if (precedes_end && v.level <= g->event_level)
+    if ((precedes_end && v.level <= g->event_level) || (n->instance->old_point && !shows_problem(g, v.level)))
         return;
     const bool is_ignored = certainty == LEVEL_UNKNOWN && (!s->cfg->recovers_on_error || continues_previous(g, p));
     if (certainty == LEVEL_CERTAIN && is_overtaken_recovery(n, g, &v)) {
@@ -189,6 +197,8 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
     }
     if (kap_eval_samples_is_due(&s->samples, p))
         take_sample(n, s, p, v.level);
+    if (is_ignored)
+        alert_note_unusable(n, g, sub->group, p->time_ns);
     if (is_ignored || alert_hold_message(n, s, g, sub, p, v.level))
         return;
     if (g->has_other_ids)
@@ -197,9 +207,9 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
     const bool is_over = is_rise_over(n, s, g, &v);
     if (is_over && is_rise_reported(g, &v))
         return;
+    struct kap_event *ev = make_due_event(n, s, g, sub, &v, p);
     if (certainty == LEVEL_CERTAIN)
         note_certain_point(n, g, p->time_ns);
-    struct kap_event *ev = make_due_event(n, s, g, sub, &v, p);
     if (ev)
         send_event(n, s, g, sub->group, &v, ev);
     if (ev && !ev->is_quiet)
@@ -352,6 +362,8 @@ static void evaluate_batch(struct kap_node *n, struct state *s, struct group *g)
     struct kap_alert_verdict v = { 0 };
     const bool precedes_end = alert_follow_table_end(n, s, g, &sub, b->time_ns);
     const struct kap_point *chosen = find_batch_level(n, s, g, &v.level);
+    if (!chosen)
+        alert_note_unusable(n, g, sub.group, b->time_ns);
     if (!chosen || (precedes_end && v.level <= g->event_level))
         return;
     v.time_ns = s->cfg->all || v.level == KAP_LEVEL_OK ? b->time_ns : chosen->time_ns;

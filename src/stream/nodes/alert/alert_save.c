@@ -32,6 +32,8 @@
 #define DATA_VERSION 4
 /* The version that marks the time of the newest point. The rest of the levels, if any, follows it. */
 #define NEWEST_VERSION 6
+/* The version that marks usable data with their pauses. Release 0.7.0 cannot read it. */
+#define PAUSES_VERSION 7
 
 /* --- The levels of a group --- */
 
@@ -212,16 +214,28 @@ static void load_held(struct kap_node *n, struct state *s, const struct kap_grou
 
 /* --- The usable data of a group's open alerts --- */
 
-/* Writes the struct usable_data of an open alert to the struct kap_snap at `ctx`. */
+/* The context of save_data_of_id(). */
+struct data_writer {
+    struct kap_snap snap;
+    bool has_pauses;
+};
+
+/* Writes the struct usable_data of an open alert. */
 static void save_data_of_id(void *ctx, const struct group *state)
 {
+    struct data_writer *w = ctx;
     if (state->kind != ALERTED || state->event_level == KAP_LEVEL_OK)
         return;
     const struct usable_data *d = &state->alerted->data;
     const int64_t times[] = { d->time_ns, d->interval_ns, d->outage_ns, d->returned_ns, d->arrival_s };
-    kap_snap_u64(ctx, state->alerted->id);
-    kap_snap_words(ctx, times, KAP_COUNT(times));
-    kap_snap_byte(ctx, d->is_renewal_due);
+    kap_snap_u64(&w->snap, state->alerted->id);
+    kap_snap_words(&w->snap, times, KAP_COUNT(times));
+    kap_snap_byte(&w->snap, d->is_renewal_due);
+    if (!w->has_pauses)
+        return;
+    kap_snap_i64(&w->snap, d->unusable_ns);
+    kap_snap_i64(&w->snap, d->pause_ns);
+    kap_snap_byte(&w->snap, d->began_without_ok);
 }
 
 /* Writes the data of the current event ID first, if its alert is open, and then those of the other IDs. */
@@ -229,7 +243,9 @@ static void save_data(struct kap_node *n, struct state *s, struct group *g, stru
 {
     if (!n->instance->tracker || !alert_has_open(s, g, kg))
         return;
-    struct kap_snap w = kap_snap_writer(kap_saving_get_supplement(n, KAP_SUPPLEMENT_SECOND), DATA_VERSION);
+    struct data_writer w = { .has_pauses = !kap_saving_has_older_reader() };
+    w.snap = kap_snap_writer(kap_saving_get_supplement(n, KAP_SUPPLEMENT_SECOND),
+                             w.has_pauses ? PAUSES_VERSION : DATA_VERSION);
     save_data_of_id(&w, g);
     alert_ids_each(s, g, kg, save_data_of_id, &w);
 }
@@ -255,6 +271,11 @@ static void load_data(const struct state *s, const struct group *g, const struct
         d.returned_ns = clamp_time(kap_snap_get_i64(r), TIME_MAX_NS);
         d.arrival_s = (uint32_t)kap_snap_get_u64(r);
         d.is_renewal_due = kap_snap_get_byte(r) != 0;
+        if (r->version == PAUSES_VERSION) {
+            d.unusable_ns = clamp_time(kap_snap_get_i64(r), TIME_MAX_NS);
+            d.pause_ns = clamp_time(kap_snap_get_i64(r), GAP_MAX_NS);
+            d.began_without_ok = kap_snap_get_byte(r) != 0;
+        }
         struct alerted *a = is_current ? g->alerted : NULL;
         for (size_t at = 0; !is_current && (a = kap_table_match(&others, id, &at)) && a->id != id;)
             continue;
@@ -334,10 +355,10 @@ static enum kap_status load_group(struct kap_node *n, struct state *s, struct gr
                                   struct kap_str data, struct kap_error *err)
 {
     struct kap_snap r;
-    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, NEWEST_VERSION, err));
+    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, PAUSES_VERSION, err));
     if (r.version == LAMBDA_STATES_VERSION)
         return alert_load_lambda_states(n, s, kg, &r, err);
-    if (r.version == DATA_VERSION) {
+    if (r.version == DATA_VERSION || r.version == PAUSES_VERSION) {
         load_data(s, g, kg, &r);
         return kap_snap_end(&r, err);
     }

@@ -6,7 +6,10 @@
  * alert table (alerts/state/lifecycle/no_data.h), and unmarks it when data return.
  *
  * A bad state after an outage is a new problem, so the node *renews* the alert: it raises an event with the duration 0.
- * The group tracker reports the outages of whole groups, and this file finds those in the usable messages. */
+ * The group tracker reports the outages of whole groups, and this file finds those in the usable messages.
+ *
+ * In a *pause*, the node gets whole reports of the group, but only unusable ones. That ends no alert. But a field such
+ * as "errors" may exist only during a failure, so a bad state after a pause can be a new problem too. */
 #include "stream/nodes/alert/alert_impl.h"
 
 #include "base/memory/mem.h"
@@ -16,10 +19,20 @@
 #include "stream/runtime/group_lifecycle/time_limits.h"
 #include "stream/runtime/plan.h"
 
+#include <stdlib.h>
+
 /* Shorter intervals than this do not change any limit. */
 #define ROUTINE_GAP_NS (SILENCE_MIN_NS / MISSED_REPORTS)
 /* The interval of a nightly job. */
 #define NIGHTLY_NS (24 * KAP_HOUR)
+/* Two pauses count as equally long if they differ by at most a quarter. */
+enum { PAUSE_TOLERANCE_DIVISOR = 4 };
+
+/* Returns the data of the state's alert, or NULL if it is not open. */
+static struct usable_data *get_open_data(const struct group *state)
+{
+    return state->kind == ALERTED && state->event_level != KAP_LEVEL_OK ? &state->alerted->data : NULL;
+}
 
 /* Returns the nearest node above that drops repetitions, such as changeDetect, or NULL. The points that reach it show
  * that the alert has data. */
@@ -137,6 +150,67 @@ static void repeat_return_at_witness(const struct kap_node *n, const struct kap_
     d->returned_ns = gap.returned_ns;
 }
 
+/* Returns the data time by which the gaps between messages are measured. A selector above knows the time of its batch.
+ */
+static int64_t get_data_time(const struct kap_reduce_group *selected, int64_t time_ns)
+{
+    return KAP_MAX(clamp_time(selected ? selected->time_ns : time_ns, TIME_MAX_NS), 1);
+}
+
+void alert_note_unusable(struct kap_node *n, struct group *g, const struct kap_group *kg, int64_t time_ns)
+{
+    struct usable_data *d = get_open_data(g);
+    if (!d)
+        return;
+    const struct kap_node *selector = find_selector(n);
+    time_ns = get_data_time(selector ? kap_node_find_state(selector, kg) : NULL, time_ns);
+    if (time_ns - d->time_ns < REPORT_NS) /* Telegraf writes the fields of one report in several lines. */
+        return;
+    d->unusable_ns = d->unusable_ns ? KAP_MIN(d->unusable_ns, time_ns) : time_ns;
+    d->routine_gap_ns = 0;
+}
+
+/* Returns whether a pause of this length separates two failures. It does not if it is as long as the one before, which
+ * shows a field that is just rarer than the others. A field that was there while all was well may be missing by
+ * accident, so its pause must be long enough to make the alert silent. */
+static bool separates_failures(const struct kap_node *n, const struct kap_group *kg, const struct usable_data *d,
+                               int64_t pause_ns)
+{
+    if (llabs(pause_ns - d->pause_ns) <= d->pause_ns / PAUSE_TOLERANCE_DIVISOR)
+        return false;
+    const int64_t usual_ns = kap_tracker_get_usual_pause(n->instance->tracker, kg);
+    return d->began_without_ok || pause_ns >= KAP_MAX(usual_ns, MISSED_REPORTS * d->interval_ns);
+}
+
+/* Ends the pause, if there is one, at a usable message. Returns whether a bad state is then a new problem. */
+static bool end_pause(const struct kap_node *n, const struct kap_group *kg, struct usable_data *d, int64_t time_ns)
+{
+    const int64_t since_ns = d->time_ns ? d->time_ns : d->unusable_ns; /* An edit may have lost the former. */
+    const int64_t gap_ns = clamp_time(time_ns - since_ns, GAP_MAX_NS);
+    if (gap_ns < REPORT_NS)
+        return false;
+    const bool is_pause = d->unusable_ns && time_ns - d->unusable_ns >= REPORT_NS;
+    const bool is_new_problem = is_pause && separates_failures(n, kg, d, gap_ns);
+    d->pause_ns = is_pause ? gap_ns : 0;
+    d->unusable_ns = 0;
+    return is_new_problem;
+}
+
+/* Returns the data of an alert that begins with this message. */
+static struct usable_data begin_data(const struct kap_node *n, const struct group *g, const struct kap_group *kg,
+                                     int64_t time_ns, uint32_t arrival_s)
+{
+    /* If a user has ended the previous alert, the latest certain point may be one of its own. */
+    const int64_t ok_ns = g->alerted->was_ended ? 0 : clamp_time(g->certain_ns, TIME_MAX_NS);
+    const int64_t gap_ns = ok_ns ? clamp_time(time_ns - ok_ns, GAP_MAX_NS) : 0;
+    return (struct usable_data){
+        .time_ns = time_ns,
+        .pause_ns = gap_ns,
+        .arrival_s = arrival_s,
+        .began_without_ok = !ok_ns || gap_ns >= kap_tracker_get_usual_pause(n->instance->tracker, kg),
+    };
+}
+
 void alert_note_data(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg, int64_t time_ns,
                      enum kap_level level)
 {
@@ -150,14 +224,15 @@ void alert_note_data(struct kap_node *n, struct state *s, struct group *g, const
     const bool is_from_data = instance->arrival_s != 0;
     const uint32_t arrival_s = is_from_data ? instance->arrival_s : kap_lifecycle_to_seconds(kap_node_now(n));
     const struct kap_node *selector = find_selector(n);
-    /* The selector knows the time of its batch. If its results are grouped anew, only the tracker judges their gaps. */
+    /* If the results of the selector are grouped anew, only the tracker judges their gaps. */
     const struct kap_reduce_group *batch = selector ? kap_node_find_state(selector, kg) : NULL;
-    time_ns = KAP_MAX(clamp_time(batch ? batch->time_ns : time_ns, TIME_MAX_NS), 1);
+    time_ns = get_data_time(batch, time_ns);
     if (g->event_level == KAP_LEVEL_OK) {
-        *d = (struct usable_data){ .time_ns = time_ns, .arrival_s = arrival_s };
+        *d = begin_data(n, g, kg, time_ns, arrival_s);
         kap_lifecycle_check_group_in(instance, kg, SILENCE_MIN_NS);
         return;
     }
+    d->is_renewal_due |= end_pause(n, kg, d, time_ns);
     if (!learn_from_witness(n, kg, d)) {
         d->is_renewal_due |= learn_gap(n, kg, d, selector && !batch ? 0 : measure_gap(n, d, time_ns, arrival_s));
         d->arrival_s = arrival_s;
@@ -175,7 +250,7 @@ void alert_note_data(struct kap_node *n, struct state *s, struct group *g, const
         kap_lifecycle_check_group_in(instance, kg, SILENCE_MIN_NS);
     }
     const bool is_regular = d->interval_ns && d->interval_ns < ROUTINE_GAP_NS && !d->outage_ns;
-    const bool is_waiting = d->silent_since_s || d->returned_ns || d->is_renewal_due;
+    const bool is_waiting = d->silent_since_s || d->returned_ns || d->is_renewal_due || d->unusable_ns || d->pause_ns;
     d->routine_gap_ns = is_regular && !is_waiting && !selector ? ROUTINE_GAP_NS : 0;
 }
 
@@ -187,12 +262,6 @@ void alert_announce_renewal(struct kap_node *n, struct state *s, struct alerted 
     d->is_renewal_due = false;
     d->returned_ns = d->silent_since_s = 0;
     kap_lifecycle_check_group_in(n->instance, kg, 0);
-}
-
-/* Returns the data of the state's alert, or NULL if it is not open. */
-static struct usable_data *get_open_data(const struct group *state)
-{
-    return state->kind == ALERTED && state->event_level != KAP_LEVEL_OK ? &state->alerted->data : NULL;
 }
 
 /* Calls `fn` for the state of each event ID of the group, which may change it. */

@@ -12,13 +12,11 @@
 #include "stream/engine/control_entries.h"
 #include "stream/runtime/plan.h"
 #include "stream/nodes/sources/lateness.h"
+#include "stream/nodes/sources/old_points.h"
 #include "stream/runtime/rows.h"
 #include "stream/runtime/series_times.h"
 #include "stream/runtime/group_lifecycle/group_tracker.h"
 #include "stream/runtime/selection.h"
-
-/* The default of maxAge() for a node that serves only alerts. */
-#define DEFAULT_MAX_AGE_NS KAP_HOUR
 
 /* Node-wide state. */
 struct state {
@@ -76,7 +74,7 @@ int64_t kap_from_max_age(const struct kap_graph_node *node)
     if (c->has_max_age)
         return c->max_age_ns;
     const bool applies = !c->lateness_ns && node->parents[0]->type == &kap_node_stream && kap_serves_only_alerts(node);
-    return applies ? DEFAULT_MAX_AGE_NS : 0;
+    return applies ? KAP_DEFAULT_MAX_AGE_NS : 0;
 }
 
 static bool has_host(struct kap_strings tags)
@@ -271,6 +269,21 @@ static __attribute__((noinline)) void drop_point(struct kap_node *n, struct stat
     kap_group_unref(kap_node_groups(n), g);
 }
 
+/* Drops an old point, unless the limit is only the default and the point matters to an alert (old_points.h). */
+static __attribute__((noinline)) void handle_old_point(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    bool is_used = false;
+    if (!s->cfg->has_max_age) {
+        struct kap_point q = *p;
+        q.time_ns = adjust_time(s, p->time_ns);
+        q.group = s->is_routed && p->group ? kap_group_ref(p->group) : find_group(n, s, p);
+        is_used = kap_node_admit_group(n, q.group) && kap_old_point_offer(n, &q);
+        kap_group_unref(kap_node_groups(n), q.group);
+    }
+    if (!is_used)
+        kap_node_error(n, p->group, "dropped a point that is older than maxAge() allows");
+}
+
 /* Applies the condition and the maximum age to a point, and emits it with its group and its adjusted time. */
 static inline void process_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
@@ -279,7 +292,7 @@ static inline void process_point(struct kap_node *n, struct state *s, const stru
         return;
     }
     if (s->times && kap_series_times_is_old(s->times, n, p)) {
-        kap_node_error(n, p->group, "dropped a point that is older than maxAge() allows");
+        handle_old_point(n, s, p);
         return;
     }
     struct kap_point q = *p;
@@ -582,7 +595,7 @@ static const struct kap_prop props[] = {
              "errors. So data "
              "that are written again change no alert and end no deadman. A series whose clock was set back is followed "
              "again from its third report. 0s: no limit. The default is 1h if the node serves only alerts and has no "
-             "lateness(), and otherwise 0s." },
+             "lateness(), and otherwise 0s. By default, an old point can still raise an alert." },
     { .kind = KAP_PROP_CALL,
       .name = "rare",
       .signature = "()",

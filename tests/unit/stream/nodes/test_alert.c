@@ -186,8 +186,11 @@ TEST(an_alert_ends_when_its_cause_does_although_another_operand_is_missing)
 TEST(points_without_the_fields_of_the_conditions)
 {
 #define RULE "stream|from()|alert().topic('x').warn(lambda: \"a\" > 1.0).crit(lambda: \"b\" > 1.0).stateChangesOnly()"
-    one(RULE ".keepLevelOnError()", "c=1 b=2 c=1 b=\"text\" b=2 b=0", "CRITICAL OK 2 0\nOK CRITICAL 6 4\n");
-    one(RULE, "b=2 a=2 a=0 a=2,b=0 b=0 c=1 a=0", "CRITICAL OK 1 0\nWARNING CRITICAL 4 3\nOK WARNING 7 6\n");
+    one(RULE ".keepLevelOnError()", "a=0,b=0 b=2 c=1 b=\"text\" b=2 b=0", "CRITICAL OK 2 0\nOK CRITICAL 6 4\n");
+    one(RULE ".keepLevelOnError()", "c=1 b=2 c=1 b=\"text\" b=2 b=0", /* The field exists only during a failure. */
+        "CRITICAL OK 2 0\nCRITICAL CRITICAL 5 0\nOK CRITICAL 6 1\n");
+    one(RULE, "a=0,b=0 b=2 a=2 a=0 a=2,b=0 b=0 c=1 a=0", "CRITICAL OK 2 0\nWARNING CRITICAL 5 3\nOK WARNING 8 6\n");
+    one(RULE, "b=2 a=2 a=0 a=2,b=0 b=0 c=1 a=0", "CRITICAL OK 1 0\nWARNING CRITICAL 4 0\nOK WARNING 7 3\n");
     one(RULE ".keepLevelOnError()", "a=2 b=2 b=0", "WARNING OK 1 0\nCRITICAL WARNING 2 1\nOK CRITICAL 3 2\n");
     one(RULE ".keepLevelOnError().critReset(lambda: \"r\" > 0.0)", "b=2 r=0 c=1 r=1",
         "CRITICAL OK 1 0\nOK CRITICAL 4 3\n");

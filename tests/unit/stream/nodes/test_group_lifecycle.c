@@ -674,14 +674,135 @@ TEST(a_short_gap_at_the_alert_node_is_no_new_problem)
 {
     for (size_t i = 0; i < KAP_COUNT(cut_off_rules); i++) {
         KAP_AUTO_FREE char *both = kap_asprintf("%s" BROKEN, cut_off_rules[i].others);
+        /* Points without the field reach the alert node, and may show a series that is well. */
+        const bool is_gap = strcmp(cut_off_rules[i].others, OTHERS) == 0;
         begin(cut_off_rules[i].script);
         EXPECT(both, 5, "CRITICAL x;");
         acknowledge("x");
         EXPECT(cut_off_rules[i].others, 40, "");
-        EXPECT(both, 130, "");
-        assert_true(is_acknowledged("x"));
+        EXPECT(both, 130, is_gap ? "" : "CRITICAL x;");
+        assert_int_equal(is_acknowledged("x"), is_gap);
         assert_int_equal(get_no_data_minute("x"), -1);
     }
+}
+
+#define NO_FIELD "m,host=a uptime=1\n"
+#define LOW "m,host=a v=1\n"
+#define HIGH "m,host=a v=99\n"
+
+TEST(each_failure_notifies_if_its_field_exists_only_then)
+{
+    begin(FROM("'host'") LIMIT TAIL("x"));
+    EXPECT(LOW, 1, ""); /* That was long before the failures. */
+    for (int pause = 16; pause >= 1; pause /= 2) {
+        EXPECT(NO_FIELD, pause, "");
+        EXPECT(HIGH, 1, "CRITICAL x;");
+        assert_false(is_acknowledged("x"));
+        acknowledge("x");
+    }
+    for (int i = 0; i < 3; i++) {
+        EXPECT(HIGH NO_FIELD, 3, "");
+        EXPECT(NO_FIELD HIGH, 3, "");
+        EXPECT(NO_FIELD, 1, "");
+        EXPECT(HIGH, 1, "CRITICAL x;");
+    }
+}
+
+TEST(a_failure_notifies_after_an_edit_in_the_time_without_its_field)
+{
+    begin(FROM("'host'") LIMIT TAIL("x"));
+    EXPECT(HIGH, 3, "CRITICAL x;");
+    acknowledge("x");
+    define(FROM("'host'") "|alert().crit(lambda: \"v\" > 80)" TAIL("x"));
+    EXPECT(NO_FIELD, 10, "");
+    EXPECT(HIGH, 3, "CRITICAL x;");
+    assert_false(is_acknowledged("x"));
+}
+
+TEST(a_batch_without_the_field_separates_two_failures)
+{
+    begin(FROM("'host'") "|window().period(1m).every(1m)" LIMIT TAIL("x"));
+    EXPECT(HIGH, 3, "CRITICAL x;");
+    acknowledge("x");
+    EXPECT(NO_FIELD, 3, "");
+    EXPECT(HIGH, 3, "CRITICAL x;");
+    assert_false(is_acknowledged("x"));
+}
+
+TEST(a_field_that_is_rarer_than_the_others_notifies_once)
+{
+    for (int pause = 1; pause < 60; pause *= 7) {
+        begin(FROM("'host'") LIMIT TAIL("x"));
+        for (int i = 0; i < 6; i++) {
+            EXPECT(i < 2 ? LOW : HIGH, 1, i == 2 ? "CRITICAL x;" : "");
+            EXPECT(NO_FIELD, pause, "");
+        }
+    }
+}
+
+TEST(a_usual_field_must_be_missing_for_minutes_to_separate_two_failures)
+{
+    begin(FROM("'host'") LIMIT TAIL("x"));
+    EXPECT(LOW, 3, "");
+    EXPECT(HIGH, 3, "CRITICAL x;");
+    acknowledge("x");
+    EXPECT(NO_FIELD, 3, "");
+    EXPECT(HIGH, 20, "");
+    assert_true(is_acknowledged("x"));
+    EXPECT(NO_FIELD, 5, "");
+    EXPECT(HIGH, 3, "CRITICAL x;");
+    assert_false(is_acknowledged("x"));
+}
+
+/* Writes these lines for some minutes, and beside them a point with this value that is two hours old. */
+static const char *report_with_old_point(const char *lines, int value, int minutes)
+{
+    KAP_AUTO_FREE char *all = kap_asprintf("m,host=a v=%d %lld\n%s", value,
+                                           (long long)(read_clock(NULL) - 2 * KAP_HOUR), lines);
+    return report(all, minutes);
+}
+
+TEST(an_old_point_raises_an_alert_through_nodes_without_state)
+{
+    begin("stream|from()|where(lambda: \"v\" > 0)|default().tag('dc', 'x')|groupBy('host')"
+          "|eval(lambda: \"v\").as('v')" LIMIT TAIL("x"));
+    EXPECT(LOW, 3, "");
+    assert_string_equal(report_with_old_point("", 99, 1), "CRITICAL x;");
+    assert_string_equal(report_with_old_point("", 1, 1), "");
+    EXPECT(LOW, 1, "OK x;");
+}
+
+TEST(an_old_point_counts_in_a_window_that_contains_it)
+{
+    begin(FROM("'host'") "|window().period(3h).every(2m)|max('v').as('v')" LIMIT TAIL("x"));
+    EXPECT(LOW, 5, "");
+    assert_string_equal(report_with_old_point("", 99, 1), "");
+    EXPECT(LOW, 3, "CRITICAL x;");
+}
+
+TEST(an_old_point_does_not_falsify_the_result_of_the_next_one)
+{
+    static const char *const scripts[] = {
+        FROM("'host'") "|stateCount(lambda: \"v\" > 90)|alert().crit(lambda: \"state_count\" > 2)" TAIL("x"),
+        FROM("'host'") "|where(lambda: TRUE)|window().periodCount(3).everyCount(1)|min('v').as('v')" LIMIT TAIL("x"),
+    };
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++) {
+        begin(scripts[i]);
+        EXPECT(HIGH, 5, "CRITICAL x;");
+        assert_string_equal(report_with_old_point(HIGH, 1, 5), "");
+    }
+}
+
+TEST(an_old_point_is_no_sign_of_life)
+{
+    begin(FROM("'host'") "|where(lambda: TRUE)" DEADMAN);
+    EXPECT(LOW, 5, "");
+    assert_string_equal(report_with_old_point("", 1, 9), "CRITICAL a;");
+
+    begin(FROM("'host'") LIMIT TAIL("x"));
+    EXPECT(HIGH, 5, "CRITICAL x;");
+    assert_string_equal(report_with_old_point("", 1, 9), "");
+    assert_int_equal(get_no_data_minute("x"), 4);
 }
 
 TEST(a_second_outage_notifies_after_the_limit_was_edited)
