@@ -519,8 +519,15 @@ static void merge_state(struct kap_replog *replog, struct peer *from, struct rea
         differs |= replog->io.state_merge(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob, how);
     else if (how.is_newer)
         replog->io.state_set(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob);
-    if (differs)
-        lead_log_state(replog, aq, how.is_newer ? latest : alert_queue_latest(aq));
+    if (!differs)
+        return;
+    lead_log_state(replog, aq, how.is_newer ? latest : alert_queue_latest(aq));
+    /* The member's deliveries are now those of this side, which matters if a third side joins it, or is joined. */
+    if (was_delivered) {
+        aq->delivered_index = replog->log.last;
+        aq->was_sent_before_view = false;
+        lead_schedule_next_delivery(replog, aq);
+    }
 }
 
 /* Handles a joining member's retraction of its changes of an alert. Logs our state, or its absence, again, so that it

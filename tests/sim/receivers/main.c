@@ -400,6 +400,12 @@ TEST(a_merge_keeps_the_doubt_of_either_side_about_an_incident)
     play_seed(91005534, (struct site_options){ 0 });
 }
 
+/* Two members have each sent another level, and join the third one, which has sent nothing. */
+TEST(a_merge_of_three_sides_keeps_what_each_has_sent)
+{
+    play_seed(120003038, (struct site_options){ 0 });
+}
+
 /* A member that is left alone is killed just after it has sent the page. */
 TEST(an_accepted_alert_survives_the_kill_of_the_last_member)
 {
