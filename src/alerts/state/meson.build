@@ -1,4 +1,9 @@
 sources += files(
+    'commands/commands.c',
+    'commands/continuation.c',
+    'commands/deliveries.c',
+    'commands/endings.c',
+    'commands/senders.c',
     'conversions/conversions.c',
     'escalation/acknowledgements.c',
     'escalation/announcement_event.c',
@@ -46,7 +51,6 @@ sources += files(
     'table/active_alert.c',
     'table/active_alert_codec.c',
     'table/clock_steps.c',
-    'table/commands.c',
     'table/due_events.c',
     'table/due_notifications.c',
     'table/due_reconcile.c',

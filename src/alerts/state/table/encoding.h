@@ -1,4 +1,4 @@
-/* Private helpers for the binary formats of this folder (rows, commands and the leader's notes). They write and read
+/* Private helpers for the binary formats of the table (rows, commands and the leader's notes). They write and read
  * times and interned names on top of base/data/binary.h, and combine hashes. They are thread-safe. */
 #ifndef KAP_ALERTS_STATE_ENCODING_H
 #define KAP_ALERTS_STATE_ENCODING_H

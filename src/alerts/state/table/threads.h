@@ -11,7 +11,7 @@
 
 struct kap_active_alert;
 
-/* Appends the command by which the leader stores the thread of a message that the handler has sent (commands.c). */
+/* Appends the command by which the leader stores the thread of a message that the handler has sent. */
 void kap_command_set_thread(const struct kap_event *ev, struct kap_str handler, uint64_t thread, struct kap_buf *out);
 /* Stores a thread for the handler, and returns false if the alert has one already. `group` is the address of the
  * message's group, or 0. The caller holds the lock. */
