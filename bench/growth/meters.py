@@ -3,7 +3,6 @@ import mmap
 import os
 import re
 import subprocess
-import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -13,9 +12,6 @@ from receiver import WrongResult
 # These functions run on timers, so their share would depend on the speed of the machine. The phases cover most of their work:
 # `status` runs the health checks, /metrics collects the statistics, and a stop writes the checkpoints.
 PERIODIC_FUNCTIONS = 'run_round*', 'write_if_due*', 'on_save_timer*', 'kap_tasks_poll*'
-# A server stores and compacts its alerts up to this long after a burst. A large site is still busy then, so without the wait only its phase
-# would include that work.
-DEFERRED_S = 2
 WARM_BYTES = 1 << 30  # more than the servers and their files take anew in any phase
 
 
@@ -56,9 +52,7 @@ class Meter:
     def end_phase(self) -> Cost:
         """Waits until the servers are quiet, and returns the cost since the last call. The first call is for the empty server."""
         pids = self.list_pids()
-        processes.wait_until_quiet(pids)
-        time.sleep(DEFERRED_S)
-        processes.wait_until_quiet(pids)
+        processes.wait_for_deferred_work(pids)
         seconds, peak_mib = sum(map(processes.read_processor_seconds, pids)), max(map(processes.read_peak_mib, pids))
         self.empty_mib = self.empty_mib or peak_mib
         cost = Cost(seconds + self.uncounted_s, peak_mib - self.empty_mib)

@@ -5,6 +5,7 @@ import time
 from pathlib import Path
 
 QUIET_SAMPLES, SAMPLE_GAP_S = 20, .05
+DEFERRED_S = 2  # A server stores and compacts its alerts up to this long after a burst, and is quiet meanwhile.
 
 
 def read_processor_seconds(pid: int) -> float:
@@ -38,9 +39,16 @@ def is_runnable(pid: int) -> bool:
 
 
 def wait_until_quiet(pids: list[int], limit_s: float = 60) -> None:
-    """Waits for a second in which the processes are mostly asleep, so that work which they have put off is done."""
+    """Waits for a second in which the processes are mostly asleep."""
     samples: list[bool] = []
     deadline = time.monotonic() + limit_s
     while (len(samples) < QUIET_SAMPLES or sum(samples[-QUIET_SAMPLES:]) > QUIET_SAMPLES // 4) and time.monotonic() < deadline:
         time.sleep(SAMPLE_GAP_S)
         samples.append(any(map(is_runnable, pids)))
+
+
+def wait_for_deferred_work(pids: list[int]) -> None:
+    """Waits for the work that the processes have put off. Chance would otherwise decide whether it counts for this phase or the next."""
+    wait_until_quiet(pids)
+    time.sleep(DEFERRED_S)
+    wait_until_quiet(pids)
