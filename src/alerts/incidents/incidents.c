@@ -1,7 +1,7 @@
 /* Stores the episodes from which incidents are formed, and looks up incidents. An episode is one period in which an
  * alert is open. incidents.h describes the functions, and incidents_impl.h the structures. Reports about an episode may
  * arrive in any order and repeatedly, from this member's history and from other members, and are merged. Sorting and
- * grouping (group.c) are put off until a reader takes the lock. */
+ * grouping (pass.c) are put off until a reader takes the lock. */
 #include "alerts/incidents/incidents_impl.h"
 
 #include "alerts/state/events/identity.h"
@@ -10,6 +10,7 @@
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* ENDED_MAX is the number of ended episodes that are kept, and LOOK_BACK the number of one alert's episodes that a
@@ -77,6 +78,7 @@ static void sort_episodes(struct kap_incidents *x)
         all[i] = (struct sort_item){ x->episodes[from + i]->info.begun_ns, x->episodes[from + i]->number,
                                      x->episodes[from + i] };
     qsort(all, left, sizeof *all, compare_beginnings);
+    incidents_rewind(x, find_order(x, all[0].p));
     while (left > 0) {
         const struct sort_item *last = &all[left - 1];
         const struct episode *p = from ? x->episodes[from - 1] : NULL;
@@ -89,14 +91,6 @@ static void sort_episodes(struct kap_incidents *x)
         }
     }
     x->nsorted = x->n;
-    x->ngrouped = KAP_MIN(x->ngrouped, from);
-}
-
-/* Makes the next grouping pass include this episode, because it has changed. */
-static void invalidate_grouping(struct kap_incidents *x, const struct episode *p)
-{
-    if (x->ngrouped && !is_before(x->episodes[x->ngrouped - 1], p))
-        x->ngrouped = find_order(x, p);
 }
 
 /* --- Finding episodes --- */
@@ -218,7 +212,7 @@ static void trim_episodes(struct kap_incidents *x)
     size_t kept = 0, i = 0;
     if (x->nended <= ENDED_MAX)
         return;
-    incidents_forget_all(x);
+    incidents_rewind(x, 0);
     sort_episodes(x);
     x->is_counted = false;
     for (; i < x->n && x->nended > ENDED_MAX - ENDED_MAX / 8; i++) {
@@ -318,7 +312,7 @@ static struct episode *find_continued(struct kap_incidents *x, const struct aler
     kap_table_prefetch(&x->by_row, hash_row(a->topic, a->id, begun_ns));
     struct episode *p = find_episode(x, a, begun_ns);
     if (!p && (p = find_in_topic(x, a->topic, a->id, begun_ns)) && is_opening && !p->has_opening) {
-        incidents_forget_all(x);
+        incidents_rewind(x, 0);
         incidents_drop_traits(x, p);
         unlink_episode(x, p);
         link_episode(x, p, a);
@@ -495,6 +489,7 @@ static void set_locations(struct kap_incidents *x, struct episode *p, const stru
     size_t size = from->nlocations * sizeof *from->locations;
     for (size_t i = 0; i < from->nlocations; i++)
         size += from->locations[i].tag.n + from->locations[i].value.n;
+    incidents_rewind(x, find_order(x, p));
     incidents_drop_traits(x, p);
     kap_free(p->location_memory);
     p->location_memory = kap_alloc(size + 1);
@@ -510,7 +505,6 @@ static void set_locations(struct kap_incidents *x, struct episode *p, const stru
         location->value = kap_strn(to, location->value.n);
         to = kap_put_bytes(to, from->locations[i].value.p, location->value.n);
     }
-    invalidate_grouping(x, p);
 }
 
 /* --- The binary form --- */
@@ -617,25 +611,29 @@ size_t kap_incidents_unpack(struct kap_incidents *x, const struct kap_str *packe
 
 /* --- Reading incidents --- */
 
-/* Computes the times, the level and the counts of an incident from its episodes. */
-static void summarize_incident(struct incident *i)
+/* Appends an incident to the list of all, and resets its times, its level and its counts. */
+static void begin_counting(struct kap_incidents *x, struct incident *i)
 {
     struct kap_incident *in = &i->info;
     in->begun_ns = in->first->begun_ns;
     in->ended_ns = 0;
     in->level = KAP_LEVEL_OK;
     in->nepisodes = in->nalerts = in->nopen = in->times = 0;
-    for (const struct kap_incident_alert *s = in->first; s; s = s->next) {
-        struct episode *p = (struct episode *)(uintptr_t)s;
-        p->nth = p->earlier && p->earlier->incident == i ? p->earlier->nth + 1 : 1;
-        in->times = KAP_MAX(in->times, (size_t)p->nth);
-        in->nepisodes++;
-        in->nalerts += p->nth == 1;
-        in->nopen += !s->ended_ns;
-        in->level = KAP_MAX(in->level, s->level);
-        in->ended_ns = KAP_MAX(in->ended_ns, s->ended_ns);
-    }
-    in->ended_ns = in->nopen ? 0 : in->ended_ns;
+    KAP_GROW(x->incidents, x->cap_incidents, x->nincidents + 1);
+    x->incidents[x->nincidents++] = i;
+}
+
+/* Adds an episode to the times, the level and the counts of its incident. */
+static void count_episode(struct episode *p)
+{
+    struct kap_incident *in = &p->incident->info;
+    p->nth = p->earlier && p->earlier->incident == p->incident ? p->earlier->nth + 1 : 1;
+    in->times = KAP_MAX(in->times, (size_t)p->nth);
+    in->nepisodes++;
+    in->nalerts += p->nth == 1;
+    in->nopen += !p->info.ended_ns;
+    in->level = KAP_MAX(in->level, p->info.level);
+    in->ended_ns = in->nopen ? 0 : KAP_MAX(in->ended_ns, p->info.ended_ns);
 }
 
 void kap_incidents_lock_uncounted(struct kap_incidents *x)
@@ -650,14 +648,20 @@ void kap_incidents_lock(struct kap_incidents *x)
     kap_incidents_lock_uncounted(x);
     if (x->is_counted)
         return;
-    for (size_t i = 0; i < x->nincidents; i++)
-        summarize_incident(x->incidents[i]);
+    x->nincidents = 0;
+    for (size_t i = 0; i < x->n; i++) {
+        struct episode *p = x->episodes[i];
+        if (!p->previous)
+            begin_counting(x, p->incident);
+        count_episode(p);
+    }
     x->is_counted = true;
 }
 
 const struct kap_incident *const *kap_incidents_all(const struct kap_incidents *x, size_t *ret_n)
 {
     _Static_assert(offsetof(struct incident, info) == 0, "the list is given out as one of what is shown");
+    assert(x->is_counted);
     *ret_n = x->nincidents;
     return (const struct kap_incident *const *)(const void *)x->incidents;
 }
@@ -719,11 +723,12 @@ void kap_incidents_free(struct kap_incidents *x)
 {
     if (!x)
         return;
-    incidents_forget_all(x);
+    incidents_rewind(x, 0);
     for (size_t i = 0; i < x->n; i++)
         free_episode(x, x->episodes[i]);
     kap_free(x->episodes);
     kap_free(x->incidents);
+    kap_free(x->undo.v);
     kap_table_done(&x->alerts);
     kap_table_done(&x->by_row);
     kap_table_done(&x->by_id);

@@ -9,7 +9,7 @@
  *
  * Incidents depend only on which episodes are known, not on the order in which they became known. So members of a
  * cluster with the same episodes have the same incidents, with the same IDs. Incidents are computed when they are read,
- * and only those that new episodes may change.
+ * and only from the earliest episode on that is new or has changed.
  *
  * Ownership: arguments are copied. Threads: thread-safe. */
 #ifndef KAP_ALERTS_INCIDENTS_INCIDENTS_H
@@ -104,7 +104,7 @@ void kap_incidents_lock(struct kap_incidents *x);
  * date. That saves a pass over all episodes, for callers that run for each alert of a storm. */
 void kap_incidents_lock_uncounted(struct kap_incidents *x);
 void kap_incidents_unlock(struct kap_incidents *x);
-/* Returns all incidents, in the order in which they began. */
+/* Returns all incidents, in the order in which they began. It requires kap_incidents_lock(). */
 const struct kap_incident *const *kap_incidents_all(const struct kap_incidents *x, size_t *ret_n);
 /* Returns the incident of the alert's episode, or NULL if there is none. */
 const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const struct kap_listed_alert *a);

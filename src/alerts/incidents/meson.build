@@ -3,4 +3,5 @@ sources += files(
     'incidents.c',
     'inventory.c',
     'name.c',
+    'pass.c',
 )

@@ -2,6 +2,7 @@
 #include "test.h"
 #include "seeded.h"
 
+#include "base/data/binary.h"
 #include "base/time/duration.h"
 #include "base/memory/mem.h"
 #include "base/numbers/random.h"
@@ -634,11 +635,9 @@ static void describe_all(struct kap_incidents *x, struct kap_buf *out)
     kap_incidents_unlock(x);
 }
 
-/* Alerts arrive a little out of order, now and then much too late, and get their locations after a first grouping. */
-static void check_grouping_in_steps(struct kap_random *r)
+/* Makes alerts that arrive a little out of order, and now and then much too late. */
+static int make_late_alerts(struct kap_random *r)
 {
-    struct kap_incidents *stepwise = kap_incidents_new(), *at_once = kap_incidents_new();
-    KAP_AUTO_BUF struct kap_buf got = { 0 }, wanted = { 0 };
     const int count = make_alerts(r);
     for (int i = 1; i < count; i++) {
         const int back = (int)kap_random_below(r, kap_random_below(r, 50) ? 3 : ALERTS), other = KAP_MAX(i - back, 0);
@@ -646,6 +645,15 @@ static void check_grouping_in_steps(struct kap_random *r)
         alerts[i] = alerts[other];
         alerts[other] = swapped;
     }
+    return count;
+}
+
+/* Alerts get their locations after a first grouping. */
+static void check_grouping_in_steps(struct kap_random *r)
+{
+    struct kap_incidents *stepwise = kap_incidents_new(), *at_once = kap_incidents_new();
+    KAP_AUTO_BUF struct kap_buf got = { 0 }, wanted = { 0 };
+    const int count = make_late_alerts(r);
     for (int i = 0; i < count; i++) {
         char host[8];
         name_host(alerts[i].host, host);
@@ -672,28 +680,157 @@ TEST(grouping_after_each_alert_gives_the_result_of_grouping_once)
     for_seeds(100, check_grouping_in_steps);
 }
 
-/* A pass forms the incidents that it visits anew, which resets their counts. */
-TEST(a_new_alert_leaves_the_incidents_of_a_busy_past_alone)
+/* Gives `to` the episodes of `from` in binary form, as another member or the journal does. */
+static void copy_episodes(struct kap_incidents *from, struct kap_incidents *to)
 {
-    enum { PAST = 1000, EVERY_S = 150 };
-    struct kap_incidents *x = kap_incidents_new();
-    char host[16];
-    size_t n, nvisited = 0;
-    for (int64_t i = 0; i < PAST; i++) {
-        snprintf(host, sizeof host, "h%d", i % 20 ? (int)i : 0); /* The first host returns every 50 minutes. */
-        note(x, "cpu", host, i * EVERY_S, i * EVERY_S + 30);
+    KAP_AUTO_BUF struct kap_buf packed = { 0 }, records = { 0 };
+    size_t n;
+    kap_incidents_lock(from);
+    const struct kap_incident *const *all = kap_incidents_all(from, &n);
+    for (size_t i = 0; i < n; i++) {
+        for (const struct kap_incident_alert *p = all[i]->first; p; p = p->next) {
+            kap_buf_reset(&packed);
+            kap_incident_alert_pack(p, &packed);
+            kap_add_str(&records, kap_buf_str(&packed));
+        }
     }
-    kap_incidents_lock(x);
-    kap_incidents_unlock(x);
-    note(x, "cpu", "h0", (int64_t)PAST * EVERY_S, 0);
-    kap_incidents_lock_uncounted(x);
-    const struct kap_incident *const *all = kap_incidents_all(x, &n);
-    for (size_t i = 0; i < n; i++)
-        nvisited += all[i]->nepisodes == 0;
-    kap_incidents_unlock(x);
-    assert_int_equal(n, PAST - PAST / 20 + 1);
-    assert_int_equal(nvisited, 3);
+    kap_incidents_unlock(from);
+    for (struct kap_reader r = { .in = kap_buf_str(&records) }; r.in.n;) {
+        const struct kap_str record = kap_get_bytes(&r, "episode");
+        assert_int_equal(kap_incidents_unpack(to, &record, 1), 1);
+    }
+}
+
+/* Compares `*x` with a restarted member, which groups the same episodes in one pass, and may continue as that one. */
+static void compare_with_whole_pass(struct kap_incidents **x, bool restarts)
+{
+    struct kap_incidents *whole = kap_incidents_new();
+    KAP_AUTO_BUF struct kap_buf got = { 0 }, wanted = { 0 };
+    copy_episodes(*x, whole);
+    describe_all(*x, &got);
+    describe_all(whole, &wanted);
+    assert_true(kap_str_eq(kap_buf_str(&got), kap_buf_str(&wanted)));
+    kap_incidents_free(restarts ? *x : whole);
+    *x = restarts ? whole : *x;
+}
+
+/* Reports something about one of the alerts up to `latest`, usually a recent one: its locations, its end, or its end
+ * under another task. Its opening may not have arrived yet. */
+static void report_further_news(struct kap_incidents *x, struct kap_random *r, int latest)
+{
+    const int back = (int)kap_random_below(r, kap_random_below(r, 20) ? 8 : 150);
+    const struct model_alert *a = &alerts[KAP_MAX(latest - back, 0)];
+    char host[8];
+    name_host(a->host, host);
+    if (kap_random_below(r, 3)) {
+        place(x, a->rule, a->host, a->s);
+    } else if (kap_random_below(r, 30)) {
+        note(x, rules[a->rule], host, a->s, a->s + 1);
+    } else {
+        struct kap_listed_alert end = alert_of(rules[a->rule], host, a->s, kap_tags_empty);
+        end.task = KAP_STR("renamed");
+        end.level = KAP_LEVEL_OK;
+        (void)kap_incidents_note(x, &end);
+    }
+}
+
+/* Adds so many ended episodes that all ended ones before this time expire. */
+static void expire_episodes(struct kap_incidents *x, int64_t before_s)
+{
+    char host[16];
+    for (int i = 0; i <= 20000; i++) {
+        snprintf(host, sizeof host, "h%d", i);
+        note(x, "cpu", host, before_s, before_s + 1);
+    }
+}
+
+/* Some alerts reach only the other side of a partition, until a merge. In a storm many begin at the same time. */
+static void play_history(struct kap_random *r, bool expires)
+{
+    struct kap_incidents *x = kap_incidents_new(), *other_side = kap_incidents_new();
+    const int count = make_late_alerts(r);
+    const int64_t speedup = kap_random_below(r, 2) ? 1 : 1 + (int64_t)kap_random_below(r, 100);
+    for (int i = 0; i < count; i++)
+        alerts[i].s /= speedup;
+    for (int i = 0; i < count; i++) {
+        char host[8];
+        name_host(alerts[i].host, host);
+        note(kap_random_below(r, 10) ? x : other_side, rules[alerts[i].rule], host, alerts[i].s, 0);
+        for (int step = 0; step < 4; step++) {
+            if (kap_random_below(r, 4)) {
+                kap_incidents_lock_uncounted(x);
+                kap_incidents_unlock(x);
+            }
+            report_further_news(x, r, KAP_MIN(i + 1, count - 1));
+        }
+        if (kap_random_below(r, 30) == 0)
+            copy_episodes(other_side, x);
+        if (expires && i == count - 20)
+            expire_episodes(x, alerts[count / 2].s);
+        if (!expires && kap_random_below(r, 20) == 0)
+            compare_with_whole_pass(&x, kap_random_below(r, 10) == 0);
+    }
+    compare_with_whole_pass(&x, false);
+    kap_incidents_free(other_side);
     kap_incidents_free(x);
+}
+
+static void check_history(struct kap_random *r)
+{
+    play_history(r, false);
+}
+
+static void check_history_with_expiry(struct kap_random *r)
+{
+    play_history(r, true);
+}
+
+TEST(the_incidents_are_those_of_a_whole_pass_after_late_reports_merges_and_restarts)
+{
+    for_seeds(20, check_history);
+}
+
+TEST(the_incidents_are_those_of_a_whole_pass_after_episodes_have_expired)
+{
+    for_seeds(1, check_history_with_expiry);
+}
+
+/* An incident that is formed anew has no counts until kap_incidents_lock(), which shows what a pass has visited. */
+static size_t count_formed_anew(struct kap_incidents *x, int nhosts, int64_t every_s)
+{
+    char host[16];
+    size_t n = 0;
+    kap_incidents_lock_uncounted(x);
+    for (int i = 0; i < nhosts; i++) {
+        snprintf(host, sizeof host, "h%d", i % 20 ? i : 0);
+        n += kap_incidents_at(x, kap_str(host), (NOON_S + i * every_s) * KAP_S)->nepisodes == 0;
+    }
+    kap_incidents_unlock(x);
+    return n;
+}
+
+TEST(a_new_alert_leaves_the_incidents_of_a_busy_past_and_of_a_storm_alone)
+{
+    enum { PAST = 1000 };
+    static const int64_t gaps_s[] = { 150, 0 };
+    for (size_t k = 0; k < KAP_COUNT(gaps_s); k++) {
+        struct kap_incidents *x = kap_incidents_new();
+        const int64_t every_s = gaps_s[k], now_s = PAST * every_s + 10;
+        char host[16];
+        for (int i = 0; i < PAST; i++) {
+            snprintf(host, sizeof host, "h%d", i % 20 ? i : 0); /* The first host returns every 50 minutes. */
+            note(x, "cpu", host, i * every_s, i * every_s + 5);
+        }
+        kap_incidents_lock(x);
+        kap_incidents_unlock(x);
+        note(x, "cpu", "h0", now_s, 0);
+        note(x, "cpu", "a000", now_s, 0);
+        assert_int_equal(count_formed_anew(x, PAST, every_s), 0);
+        place(x, 0, 0, now_s);
+        note(x, "cpu", "late", now_s - 1, 0);
+        assert_int_equal(count_formed_anew(x, PAST, every_s), 0);
+        kap_incidents_free(x);
+    }
 }
 
 /* Not how long it takes: that the work grows faster than the number of alerts would show as a test that never ends. */
