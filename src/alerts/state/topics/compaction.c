@@ -278,7 +278,7 @@ void kap_compaction_schedule(struct kap_topics *ts)
     q->next_ns = KAP_MIN(q->next_ns, get_next_batch_time(q));
 }
 
-/* Rounds continue while states change. After that, a round is needed only now and then, to delete old states. */
+/* Rounds continue while OK states change. After that, a round is needed only now and then, to delete old states. */
 void kap_compaction_tick(struct kap_topics *ts, int64_t now_ns, struct kap_forgotten *gone)
 {
     struct kap_compaction *q = &ts->compaction;

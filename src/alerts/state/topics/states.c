@@ -3,6 +3,7 @@
  * topics_internal.h describes the functions. */
 #include "alerts/state/topics/topics_internal.h"
 
+#include "base/daemon/problems.h"
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
 #include "base/time/duration.h"
@@ -113,11 +114,13 @@ struct kap_state *kap_state_replace(struct kap_topics *ts, struct kap_topic *t, 
     st->level = ev->level;
     st->sent_level = sent;
     st->time_ns = ev->time_ns;
-    st->is_fresh = true;
+    st->is_fresh = ev->level == KAP_LEVEL_OK;
     st->updated_s = (uint32_t)(now_ns / KAP_S);
     if (!fits_in_place)
         kap_state_put(t, st);
-    kap_compaction_schedule(ts);
+    /* Compaction visits all states, but leaves open alerts as they are. It may make room for them, though. */
+    if (st->is_fresh || kap_problem_is_open(KAP_PROBLEM_MEMORY_LOW, KAP_STR("")))
+        kap_compaction_schedule(ts);
     return st;
 }
 

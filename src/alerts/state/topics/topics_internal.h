@@ -37,7 +37,7 @@ struct kap_state {
     /* If the event is compressed, the number of the topic's pattern that it refers to, from 1. It is 0 if the event is
      * stored whole. */
     unsigned pattern : 4;
-    /* The state has changed since compaction last checked it. */
+    /* The state is OK, and has changed since compaction last checked it. */
     bool is_fresh : 1;
     /* Low bits of kap_alert_table.end_count when the table itself last ended this alert. */
     uint16_t end_count;

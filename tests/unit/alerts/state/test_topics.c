@@ -842,6 +842,27 @@ TEST(only_large_ok_states_give_way_while_memory_is_short)
     kap_topics_free(ts);
 }
 
+TEST(an_open_alert_starts_a_round_through_all_states_only_while_memory_is_short)
+{
+    struct kap_topics *ts = open_topics(true);
+    int64_t now = 1;
+    take(ts, 1, KAP_LEVEL_OK, "a");
+    for (int64_t next = now; next != INT64_MAX; next = kap_topics_tick(ts, now))
+        now = next;
+    take(ts, 2, KAP_LEVEL_CRITICAL, "a");
+    assert_int_equal(kap_topics_get_next_tick(ts), INT64_MAX);
+    kap_problem_raise(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""), "memory is short");
+    take(ts, 3, KAP_LEVEL_CRITICAL, "a");
+    kap_problem_end(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""));
+    assert_int_not_equal(kap_topics_get_next_tick(ts), INT64_MAX);
+    for (int i = 0; i < 10 && now != INT64_MAX; i++) { /* Further events of open alerts do not prolong the rounds. */
+        take(ts, 2, KAP_LEVEL_CRITICAL, "a");
+        now = kap_topics_tick(ts, now);
+    }
+    assert_int_equal(now, INT64_MAX);
+    kap_topics_free(ts);
+}
+
 /* --- a state costs the same in a topic of ten events as in one of a million --- */
 
 enum { FEW = 10, CHANGES = 2000, TIMES = 25 };
