@@ -130,6 +130,17 @@ TEST(without_any_wakeup_a_page_is_late_and_reported)
     judge_site(s);
 }
 
+TEST(without_any_wakeup_a_refused_recovery_is_repeated_although_no_alert_is_open)
+{
+    struct site *s = site_new(1,
+                              &(struct site_options){ 1, 1 << CHAT, .has_reminders = true, .removed_wakeups = ~0ULL });
+    sources_set_level(s, DISK_A, KAP_LEVEL_CRITICAL, NULL);
+    run_seconds(s, 10);
+    sources_set_level(s, DISK_A, KAP_LEVEL_OK, NULL);
+    refuse_for_seconds(s, 8);
+    judge_site(s);
+}
+
 static void count_stuck_handler(void *ret, const struct kap_stuck_handler *h)
 {
     ++*(int *)ret;

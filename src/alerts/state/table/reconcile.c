@@ -6,7 +6,8 @@
  * fired, and then the groups that are due. Timers only make notifications prompt: the *sweep* visits all rows that may
  * have work within 30 s, so a timer that nobody has set delays a page, but does not lose it.
  *
- * Decisions are made under the lock, where the driver must not be called. So they are collected as *effects*. */
+ * The *driver* (table.h) does the table's I/O, and must not be called under the lock. So decisions are collected as
+ * *effects*. table_internal.h declares the functions and defines the other terms. */
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/state/escalation/announcements.h"
@@ -347,8 +348,8 @@ static void schedule_affected_rows(struct kap_topics *ts, bool all, int64_t wall
         const bool may_be_inhibited = o->has_category || kap_map_len(table->inhibitions) > 0;
         if (((all || is_redefined) && may_have_work(o)) || (silences_changed && !kap_row_is_at_rest(o)))
             kap_row_set_timer(ts, o, 0);
-        /* An inhibited alert often ends with the same data as its inhibitor, but its recovery has a category and so
-         * waits on its way. It must arrive first, or the alert would be sent as open. */
+        /* An inhibited alert often ends together with its inhibitor, but events that can be inhibited reach the table
+         * KAP_INHIBITOR_WAIT_NS later. The recovery must arrive first, or the alert would be sent as open. */
         else if (table->inhibition_changed && may_be_inhibited && !kap_row_is_at_rest(o))
             kap_row_set_timer(ts, o, wall_ns + 2 * KAP_INHIBITOR_WAIT_NS);
     }
@@ -358,10 +359,10 @@ static void schedule_affected_rows(struct kap_topics *ts, bool all, int64_t wall
 
 /* --- The main loop --- */
 
-/* Returns whether the leader runs regularly, to look for changed definitions and to sweep. */
+/* Returns whether the leader runs regularly, to look for changed definitions and to sweep. A backtest does not. */
 static bool is_polling(const struct kap_topics *ts)
 {
-    return ts->table.is_leader && ts->table.by_alert.n > ts->table.nended && (ts->opts.silences || ts->schedules.steps);
+    return ts->table.is_leader && ts->table.by_alert.n > 0 && (ts->opts.silences || ts->schedules.steps);
 }
 
 /* Returns when the earliest timer of a row fires, or INT64_MAX. */
@@ -493,8 +494,9 @@ int64_t kap_topics_run(struct kap_topics *ts, bool decides)
     int64_t next_ns = KAP_MIN(KAP_MIN(tasks_ns, heartbeats_ns), KAP_MIN(leader_ns, kap_rows_get_next_expiry(ts)));
     if (ts->table.listed) /* The cached list of alerts has to expire. */
         next_ns = KAP_MIN(next_ns, wall_ns + KAP_S);
-    if (is_polling(ts))
-        next_ns = KAP_MIN(next_ns, wall_ns + DEFINITION_POLL_NS);
+    const bool has_open_rows = ts->table.by_alert.n > ts->table.nended;
+    if (is_polling(ts)) /* Ended rows need only the sweep, as for a recovery that was refused. */
+        next_ns = KAP_MIN(next_ns, wall_ns + (has_open_rows ? DEFINITION_POLL_NS : KAP_ROW_POLL_NS));
     kap_unlock(&ts->lock);
     kap_listed_alerts_unref(old);
     return next_ns == INT64_MAX ? INT64_MAX : KAP_MAX(next_ns - wall_ns, 0);
