@@ -1,6 +1,12 @@
 /* The three steps of due_notifications.h: what a destination should have, whether it lacks that, and the next request.
  * `v` is the row with the present time, `r` the destination's entry in the notification log, and `h` its handler.
- * The steps concern the new event `v->event` if there is one, and otherwise the row's present state. */
+ * The steps concern the new event `v->event` if there is one, and otherwise the row's present state.
+ *
+ * Several hosts may share an event ID, and are then the row's *sources*. So a row has two levels: `alert->level` is
+ * that of its worst source, and `alert->state->level` that of its latest event. An entry has two as well. The
+ * *expected* level is what the destination has once its pending request has arrived. The *handled* level is the same,
+ * unless a later level was skipped on purpose: a handler that matches only CRITICAL has handled a WARNING without
+ * getting it. */
 #include "alerts/state/table/due_notifications.h"
 
 #include "alerts/notify/destination.h"
@@ -25,7 +31,8 @@ static bool matches_open_source(struct kap_reconcile *v, struct kap_handler *h)
     return false;
 }
 
-/* A chat must not end on the recovery of one source while another one keeps the row open. */
+/* Incidents, people and groups always follow the row. A chat does so only after the recovery of one source, on which it
+ * must not end while another one keeps the row open. */
 bool kap_due_follows_row(struct kap_reconcile *v, struct kap_handler *h)
 {
     if (!h || kap_handler_is_pinned(h) || h->type->escalates || kap_handler_has_groups(h))
@@ -71,6 +78,7 @@ static uint32_t get_handler_version(const struct kap_handler *h)
     return h ? h->version ^ kap_service_get_version(h->type) : 0;
 }
 
+/* It is final unless the handler or its service has been changed since the request, or a user has asked for a retry. */
 bool kap_due_is_refusal_final(const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     return r->result == KAP_RESULT_REFUSED &&
@@ -110,8 +118,10 @@ bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_le
     return kap_topic_matches_event(v->alert->topic, h, &ev);
 }
 
-/* Returns the level from which the destination sees the alert change. A handler that is not sent the recoveries of
- * single sources must see the last one as a change. */
+/* Returns the level from which the destination sees the alert change, for changed() and for its message. A new event
+ * changes it from that of the event before (`level_before`). But a handler that is not sent the recoveries of single
+ * sources must see the last one as a change, from the row's previous level. Without an event, the level changes from
+ * what the entry has handled, and a repetition looks like the first notification. */
 static enum kap_level get_previous_level(const struct kap_reconcile *v, const struct kap_nflog_entry *r,
                                          const struct kap_handler *h, enum kap_level level)
 {
@@ -158,7 +168,7 @@ enum kap_request kap_due_derive_request(struct kap_reconcile *v, const struct ka
         return KAP_REQUEST_WAIT;
     if (!kap_due_is_candidate(v->ts, h, get_event_to_send(v, h)))
         return KAP_REQUEST_SKIP;
-    /* The destination may still have the level from before one that it has skipped. */
+    /* After CRITICAL, a skipped WARNING and CRITICAL again, the destination still has the level. */
     const bool has_level = !wanted.sends_anyway && r->is_skipped && !r->is_due_again && kap_nflog_is_open(r) &&
                            kap_nflog_get_expected_level(r) == level;
     return has_level || is_excluded(v, r, h, level) ? KAP_REQUEST_SKIP : KAP_REQUEST_SEND;
@@ -202,6 +212,8 @@ void kap_due_update_destination(struct kap_reconcile *v, struct kap_nflog_entry 
         kap_reconcile_again(v, v->now_ns + KAP_MIN(pause_ns, KAP_ROW_POLL_NS));
     }
     const enum kap_request request = kap_due_derive_request(v, r, h, wanted);
+    /* The handler does not match the row's event, but it may match that of another source. It is then sent that one,
+     * and has still skipped the row's level if that is another. */
     struct kap_event *own = request == KAP_REQUEST_SKIP && level != KAP_LEVEL_OK
                                 ? find_lacking_source(v, r, h, wanted.sends_anyway)
                                 : NULL;
@@ -244,7 +256,8 @@ static bool is_repetition(const struct kap_active_alert *o, const struct kap_nfl
 }
 
 /* A first notification keeps the event's Idempotency-Key, which is the same on both sides of a partition. A repetition
- * needs one of its own, so its `nth` comes from the clock. */
+ * needs one of its own. So its `nth`, which tells otherwise equal events apart, comes from the clock, and stays below
+ * the value that marks acknowledgements. The tag is a hash by which the result finds its request. */
 void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, struct kap_event *event)
 {
     KAP_AUTO_BUF struct kap_buf former = { 0 };

@@ -234,14 +234,14 @@ static void reconcile_row(struct kap_reconcile *v)
         kap_row_set_timer(v->ts, v->alert, v->now_ns + KAP_S);
         return;
     }
-    (void)kap_due_assume_nflog(v->ts, v->alert, v->now_ns);
+    (void)kap_due_assume_nflog(v->ts, v->alert, v->now_ns); /* A row that was stored without a log gets one. */
     kap_acknowledgement_prepare(v);
-    kap_due_reconcile(v); /* The topic's handlers, and all recoveries. */
-    kap_stand_ins_reconcile(v);
-    kap_escalation_reconcile(v); /* The people on call. */
-    kap_storm_reconcile(v, v->effects->n > 0);
-    kap_acknowledgement_reconcile(v); /* Acknowledgements wait for the pages that were just queued. */
-    kap_announcements_reconcile(v);
+    kap_due_reconcile(v);                      /* The topic's handlers, and all recoveries. */
+    kap_stand_ins_reconcile(v);                /* Others, if a problem of the server reaches no handler. */
+    kap_escalation_reconcile(v);               /* The people on call. */
+    kap_storm_reconcile(v, v->effects->n > 0); /* One page may stand for many alerts. */
+    kap_acknowledgement_reconcile(v);          /* Acknowledgements wait for the pages just queued. */
+    kap_announcements_reconcile(v);            /* Chats learn who has acknowledged the alert. */
     kap_no_data_reconcile(v);
     log_decisions(v);
     kap_tasks_reconcile(v); /* This step raises recoveries, which are logged as events of their own. */
@@ -301,6 +301,7 @@ static bool may_have_work(const struct kap_active_alert *o)
     return !o->is_ended;
 }
 
+/* A row is at rest if every destination has its level, and no reminder, escalation or acknowledgement can follow. */
 bool kap_row_is_at_rest(const struct kap_active_alert *o)
 {
     for (const struct kap_nflog_entry *r = o->nflog; r && r < o->nflog + o->nflog_count; r++)
@@ -372,8 +373,8 @@ static int64_t get_row_deadline(const struct kap_topics *ts)
     return first ? first->wake_ns : INT64_MAX;
 }
 
-/* Runs the effects without the lock. They may be events that end brief alerts, whose pages must precede their
- * recoveries. */
+/* Runs the effects without the lock. One of them may end an alert before anybody was paged, and that page must then
+ * precede the recovery (brief_alerts.h). */
 static void run_effects_unlocked(struct kap_topics *ts, struct kap_effects *effects)
 {
     kap_unlock(&ts->lock);
