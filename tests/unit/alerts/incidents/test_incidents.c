@@ -734,13 +734,16 @@ static void report_further_news(struct kap_incidents *x, struct kap_random *r, i
     }
 }
 
-/* Adds so many ended episodes that all ended ones before this time expire. */
-static void expire_episodes(struct kap_incidents *x, int64_t before_s)
+/* Adds so many ended episodes after the last alert that all earlier ended ones expire. */
+static void expire_episodes(struct kap_incidents *x)
 {
     char host[16];
-    for (int i = 0; i <= 20000; i++) {
+    int64_t last_s = 0;
+    for (int i = 0; i < ALERTS; i++)
+        last_s = KAP_MAX(last_s, alerts[i].s);
+    for (int i = 0; i < 20000; i++) {
         snprintf(host, sizeof host, "h%d", i);
-        note(x, "cpu", host, before_s, before_s + 1);
+        note(x, "cpu", host, last_s + 1, last_s + 2);
     }
 }
 
@@ -765,12 +768,14 @@ static void play_history(struct kap_random *r, bool expires)
         }
         if (kap_random_below(r, 30) == 0)
             copy_episodes(other_side, x);
-        if (expires && i == count - 20)
-            expire_episodes(x, alerts[count / 2].s);
-        if (!expires && kap_random_below(r, 20) == 0)
+        if (kap_random_below(r, 20) == 0)
             compare_with_whole_pass(&x, kap_random_below(r, 10) == 0);
     }
     compare_with_whole_pass(&x, false);
+    if (expires) {
+        expire_episodes(x);
+        compare_with_whole_pass(&x, false);
+    }
     kap_incidents_free(other_side);
     kap_incidents_free(x);
 }
