@@ -3,6 +3,7 @@ import mmap
 import os
 import re
 import subprocess
+import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -33,7 +34,7 @@ class Meter:
     def __init__(self) -> None:
         self.running: list[Any] = []
         self.empty_mib = 0.0
-        self.uncounted_s = 0.0  # Processor time of stopped servers that belongs to this phase, less that of earlier phases.
+        self.uncounted_s = 0.0  # Processor time of stopped servers that belongs to this phase, less that of earlier phases and of pauses.
 
     def list_pids(self) -> list[int]:
         return [server.process.pid for server in self.running]
@@ -48,6 +49,12 @@ class Meter:
         self.uncounted_s += processes.read_processor_seconds(server.process.pid)
         server.process.wait()
         self.running.remove(server)
+
+    def pause(self, seconds: float) -> None:
+        """Waits without counting processor time. A larger site needs longer pauses, and does more periodic work in each second."""
+        before = sum(map(processes.read_processor_seconds, self.list_pids()))
+        time.sleep(seconds)
+        self.uncounted_s -= sum(map(processes.read_processor_seconds, self.list_pids())) - before
 
     def end_phase(self) -> Cost:
         """Waits until the servers are quiet, and returns the cost since the last call. The first call is for the empty server."""

@@ -137,7 +137,7 @@ class Outage:
     def read_lists(self) -> None:
         for read in list_reads(self.server, self.site.consoles):
             read()
-            time.sleep(max(LIST_CACHE_S, LIST_CACHE_S_PER_ALERT * self.site.alerts))
+            self.meter.pause(max(LIST_CACHE_S, LIST_CACHE_S_PER_ALERT * self.site.alerts))
 
     def measure_delay(self) -> None:
         """Raises new critical alerts while all readers read at once. How often they share a list is chance, so this is no phase."""
