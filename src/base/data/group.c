@@ -8,10 +8,10 @@
 
 #include "base/containers/buf.h"
 #include "base/data/group_census.h"
+#include "base/data/group_tags.h"
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
 #include "base/containers/table.h"
-#include "base/data/tags_private.h"
 
 /* An interned list of dimensions. There is one for each distinct list, and for each measurement if that is a dimension.
  * Groups share these objects, so that dimensions can be compared by pointer. */
@@ -36,14 +36,13 @@ struct kap_groups *kap_groups_new(void)
     return KAP_NEW(struct kap_groups);
 }
 
-/* Frees a group. If the group has a tag set of its own, that set lies directly before it in the same allocation, and
- * releasing the set frees both. */
 static void free_group(struct kap_group *g)
 {
-    const struct kap_tags *tags = g->tags;
-    if ((const void *)(tags->v + tags->n) != g)
-        kap_small_free(g);
-    kap_tags_unref(tags);
+    if (g->has_interned_tags)
+        kap_group_tags_release(g->tags);
+    else
+        kap_tags_unref(g->tags);
+    kap_small_free(g);
 }
 
 void kap_groups_free(struct kap_groups *gs)
@@ -163,33 +162,45 @@ static uint32_t find_id_in_tags(const struct kap_tags *tags, struct kap_str id)
     return is_in_text && memcmp((const void *)from, id.p, id.n) == 0 ? (uint32_t)(from - (uintptr_t)tags) : 0;
 }
 
-/* Creates a group with one reference. If it cannot share `tags`, its own tag set is put before it in the same
- * allocation. */
-static struct kap_group *new_group(const struct kap_dims *d, const struct kap_tags *tags)
+/* Creates a group with one reference, which keeps `tags`. These must be exactly its dimensions. */
+static struct kap_group *new_group_with_tags(const struct kap_dims *d, const struct kap_tags *tags, struct kap_str id)
+{
+    const uint32_t shared_id_offset = d->n > 0 ? find_id_in_tags(tags, id) : 0;
+    const size_t own_id_bytes = shared_id_offset ? 0 : id.n;
+    struct kap_group *g = kap_small_alloc(sizeof *g + own_id_bytes);
+    *g = (struct kap_group){ .refs = 1, .dims = d, .tags = kap_tags_ref(tags), .nid = (uint32_t)id.n };
+    g->shared_id_offset = shared_id_offset & INT32_MAX;
+    if (own_id_bytes)
+        memcpy(g->own_id, id.p, own_id_bytes);
+    return g;
+}
+
+/* Creates a group with one reference, which shares its tags and ID with the equal groups of other tasks. */
+static struct kap_group *new_group_with_interned_tags(const struct kap_dims *d, const struct kap_tags *tags,
+                                                      struct kap_str id, uint64_t hash)
+{
+    struct kap_tag few[16];
+    struct kap_tag *v = d->n <= KAP_COUNT(few) ? few : KAP_ARRAY(struct kap_tag, d->n);
+    make_tags_from_id(d, tags, id.p, v);
+    struct kap_group *g = kap_small_alloc(sizeof *g);
+    *g = (struct kap_group){ .refs = 1, .dims = d, .nid = (uint32_t)id.n, .has_interned_tags = true };
+    g->tags = kap_group_tags_acquire(hash, id, v, d->n);
+    g->shared_id_offset = (uint32_t)(kap_group_tags_get_id(g->tags).p - (const char *)g->tags) & INT32_MAX;
+    if (v != few)
+        kap_free(v);
+    return g;
+}
+
+static struct kap_group *new_group(const struct kap_dims *d, const struct kap_tags *tags, uint64_t hash,
+                                   bool may_keep_tags)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 };
     write_group_id(&id, d, tags);
-    const bool has_own_tags = d->n > 0 && !are_tags_the_dims(d, tags);
-    const size_t tags_bytes = has_own_tags ? kap_tags_base_bytes(d->n) : 0;
-    const uint32_t shared_id_offset = d->n > 0 && !has_own_tags ? find_id_in_tags(tags, kap_buf_str(&id)) : 0;
-    const size_t own_id_bytes = shared_id_offset ? 0 : id.n;
-    char *memory = kap_small_alloc(tags_bytes + sizeof(struct kap_group) + own_id_bytes);
-    struct kap_group *g = (struct kap_group *)(void *)(memory + tags_bytes);
-    *g = (struct kap_group){ .refs = 1, .dims = d, .nid = (uint32_t)id.n, .shared_id_offset = shared_id_offset };
-    if (own_id_bytes)
-        memcpy(g->own_id, id.p, own_id_bytes);
-    if (has_own_tags) {
-        struct kap_tag few[16];
-        struct kap_tag *v = d->n <= KAP_COUNT(few) ? few : KAP_ARRAY(struct kap_tag, d->n);
-        make_tags_from_id(d, tags, g->own_id, v);
-        kap_tags_init_in_place(memory, v, d->n);
-        g->tags = (const struct kap_tags *)(const void *)memory;
-        if (v != few)
-            kap_free(v);
-    } else {
-        g->tags = d->n ? kap_tags_ref(tags) : kap_tags_empty;
-    }
-    return g;
+    if (d->n == 0)
+        return new_group_with_tags(d, kap_tags_empty, kap_buf_str(&id));
+    if (may_keep_tags && are_tags_the_dims(d, tags))
+        return new_group_with_tags(d, tags, kap_buf_str(&id));
+    return new_group_with_interned_tags(d, tags, kap_buf_str(&id), hash);
 }
 
 static uint32_t allocate_index(struct kap_groups *gs)
@@ -199,8 +210,8 @@ static uint32_t allocate_index(struct kap_groups *gs)
     return gs->free_indices[--gs->nfree];
 }
 
-struct kap_group *kap_groups_get(struct kap_groups *gs, const struct kap_dims *dims, const struct kap_sym *name,
-                                 const struct kap_tags *tags)
+static struct kap_group *get_or_add_group(struct kap_groups *gs, const struct kap_dims *dims,
+                                          const struct kap_sym *name, const struct kap_tags *tags, bool may_keep_tags)
 {
     const struct dims *d = intern_dims(gs, dims, name);
     const uint64_t hash = hash_group(d, tags);
@@ -208,10 +219,22 @@ struct kap_group *kap_groups_get(struct kap_groups *gs, const struct kap_dims *d
     for (size_t at = 0; (g = kap_table_match(&gs->groups, hash, &at));)
         if (matches_group(g, d, tags))
             return kap_group_ref(g);
-    g = new_group(&d->d, tags);
+    g = new_group(&d->d, tags, hash, may_keep_tags);
     g->index = allocate_index(gs);
     kap_table_add(&gs->groups, hash, g);
     return g;
+}
+
+struct kap_group *kap_groups_get(struct kap_groups *gs, const struct kap_dims *dims, const struct kap_sym *name,
+                                 const struct kap_tags *tags)
+{
+    return get_or_add_group(gs, dims, name, tags, true);
+}
+
+struct kap_group *kap_groups_restore(struct kap_groups *gs, const struct kap_dims *dims, const struct kap_sym *name,
+                                     const struct kap_tags *tags)
+{
+    return get_or_add_group(gs, dims, name, tags, false);
 }
 
 struct kap_group *kap_group_ref(struct kap_group *g)

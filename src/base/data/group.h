@@ -36,7 +36,9 @@ struct kap_group {
     /* Length of the ID, which is not terminated. */
     uint32_t nid;
     /* The distance of the ID from `tags` if the text of that set contains it. Otherwise 0, and it is in `own_id`. */
-    uint32_t shared_id_offset;
+    uint32_t shared_id_offset : 31;
+    /* `tags` is from base/data/group_tags.h. */
+    uint32_t has_interned_tags : 1;
     char own_id[];
 };
 
@@ -55,6 +57,9 @@ void kap_groups_free(struct kap_groups *gs);
  * The caller gets one reference. */
 struct kap_group *kap_groups_get(struct kap_groups *gs, const struct kap_dims *dims, const struct kap_sym *name,
                                  const struct kap_tags *tags);
+/* Does the same for tags that were made only for this call, as from a snapshot. A new group does not keep them. */
+struct kap_group *kap_groups_restore(struct kap_groups *gs, const struct kap_dims *dims, const struct kap_sym *name,
+                                     const struct kap_tags *tags);
 /* Adds a reference and returns `g`, which must not be NULL. */
 struct kap_group *kap_group_ref(struct kap_group *g);
 /* Releases a reference, and frees the group with the last one. `g` may be NULL. */

@@ -1,6 +1,7 @@
 sources += files(
     'block.c',
     'group.c',
+    'group_tags.c',
     'json_split.c',
     'line.c',
     'line_chunks.c',

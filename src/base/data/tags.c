@@ -67,7 +67,7 @@ const struct kap_tags *kap_tags_new(const struct kap_tag *v, size_t n)
     return t;
 }
 
-void kap_tags_init_in_place(void *piece, const struct kap_tag *v, size_t n)
+const struct kap_tags *kap_tags_init_in_place(void *piece, const struct kap_tag *v, size_t n)
 {
     struct kap_tags *t = piece;
     atomic_init(&t->refs, 1);
@@ -77,6 +77,7 @@ void kap_tags_init_in_place(void *piece, const struct kap_tag *v, size_t n)
         t->v[i] = v[i];
         t->hash = mix_hash(mix_hash(t->hash, v[i].key->hash), kap_str_hash(v[i].val));
     }
+    return t;
 }
 
 const struct kap_tags *kap_tags_ref(const struct kap_tags *t)
@@ -102,16 +103,19 @@ const struct kap_str *kap_tags_get(const struct kap_tags *t, const struct kap_sy
     return NULL;
 }
 
-bool kap_tags_eq(const struct kap_tags *a, const struct kap_tags *b)
+bool kap_tags_are(const struct kap_tags *t, const struct kap_tag *v, size_t n)
 {
-    if (a == b)
-        return true;
-    if (a->n != b->n || a->hash != b->hash)
+    if (t->n != n)
         return false;
-    for (uint32_t i = 0; i < a->n; i++)
-        if (a->v[i].key != b->v[i].key || !kap_str_eq(a->v[i].val, b->v[i].val))
+    for (size_t i = 0; i < n; i++)
+        if (t->v[i].key != v[i].key || !kap_str_eq(t->v[i].val, v[i].val))
             return false;
     return true;
+}
+
+bool kap_tags_eq(const struct kap_tags *a, const struct kap_tags *b)
+{
+    return a == b || (a->hash == b->hash && kap_tags_are(a, b->v, b->n));
 }
 
 size_t kap_tags_bytes(const struct kap_tags *t)

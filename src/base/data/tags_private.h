@@ -7,8 +7,10 @@
 
 /* Initializes a tag set with one reference at the start of `piece`, which must come from kap_small_alloc(). The whole
  * allocation is freed with the set's last reference. `v` must be sorted by key and have no duplicate keys. The text of
- * the values is not copied, and must lie in the same allocation, after the set. */
-void kap_tags_init_in_place(void *piece, const struct kap_tag *v, size_t n);
+ * the values is not copied, and must lie in the same allocation, after the set. Returns the set. */
+const struct kap_tags *kap_tags_init_in_place(void *piece, const struct kap_tag *v, size_t n);
+/* Returns whether the set has exactly these tags, in this order. */
+bool kap_tags_are(const struct kap_tags *t, const struct kap_tag *v, size_t n);
 /* Returns the size of a set of `n` tags, without the text of the values. */
 static inline size_t kap_tags_base_bytes(size_t n)
 {

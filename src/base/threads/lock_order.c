@@ -121,6 +121,7 @@ static const char *const order[] = {
     "base/quarantine",
     "data/series",
     "engine:ingress",
+    "data/group_tags",
     "base/small",
     "base/small:supply",
     "base/sym:adding",

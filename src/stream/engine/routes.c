@@ -43,9 +43,8 @@ static int target_cmp(const void *a, const void *b)
 }
 
 /* Determines whether the branch takes all, some or none of the points of a series. If the series alone determines the
- * group, sets `*group` to a new reference. `similar` is the group of the series in another branch, or NULL. */
-static enum kap_wanted match_series(struct kap_branch *b, const struct kap_series *s, struct kap_group *similar,
-                                    struct kap_group **group)
+ * group, sets `*group` to a new reference. */
+static enum kap_wanted match_series(struct kap_branch *b, const struct kap_series *s, struct kap_group **group)
 {
     const struct kap_source *source = s->family->source;
     if (b->is_dead || !kap_task_reads_source(b->task, source) || (b->key.db && b->key.db != source->db) ||
@@ -56,7 +55,6 @@ static enum kap_wanted match_series(struct kap_branch *b, const struct kap_serie
     const struct kap_point p = {
         .db = source->db, .rp = source->rp, .name = s->family->name, .tags = kap_series_tags(s)
     };
-    *group = similar;
     const enum kap_wanted wanted = b->node->run->route(b->node, b->node->state, &p, group);
     kap_arena_reset(b->instance->scratch);
     return wanted;
@@ -87,7 +85,7 @@ static void make_route(struct kap_routes *all, struct kap_series_route *r, const
     uint32_t ntargets = 0;
     for (size_t i = 0; i < n; i++) {
         struct kap_group *group = NULL;
-        const enum kap_wanted wanted = match_series(found[i], s, ntargets ? targets[ntargets - 1].group : NULL, &group);
+        const enum kap_wanted wanted = match_series(found[i], s, &group);
         if (wanted == KAP_UNWANTED)
             continue;
         if (!admit_group(found[i], group)) {
@@ -139,7 +137,7 @@ static bool is_candidate(const struct kap_branch *b, const struct kap_series *s)
 bool kap_branch_find_target(struct kap_branch *b, const struct kap_series *s, struct kap_target *ret)
 {
     *ret = (struct kap_target){ .branch = b };
-    const enum kap_wanted wanted = is_candidate(b, s) ? match_series(b, s, NULL, &ret->group) : KAP_UNWANTED;
+    const enum kap_wanted wanted = is_candidate(b, s) ? match_series(b, s, &ret->group) : KAP_UNWANTED;
     ret->decided = wanted == KAP_WANTED;
     return wanted != KAP_UNWANTED && admit_group(b, ret->group);
 }

@@ -313,8 +313,7 @@ struct kap_node_run {
      *
      * route() returns whether the node reads the points of `series`. If it can determine their group, it stores a new
      * reference in `*group`. The points then arrive with `p->group` set; otherwise that is NULL, and point() looks the
-     * group up. They arrive with `p->is_selected` set if the result was KAP_WANTED. On entry `*group` is NULL, or
-     * borrows a group of the series from another node, whose tag set may be shared. route() must overwrite it. */
+     * group up. They arrive with `p->is_selected` set if the result was KAP_WANTED. */
     void (*route_key)(struct kap_node *n, void *state, struct kap_route_key *ret);
     enum kap_wanted (*route)(struct kap_node *n, void *state, const struct kap_point *series, struct kap_group **group);
 

@@ -138,7 +138,7 @@ static struct kap_group *get_group(struct kap_instance *s, struct kap_reader *d,
         v[i].val = get_str(d);
     }
     const struct kap_tags *tags = kap_tags_new(v, n);
-    struct kap_group *g = kap_groups_get(s->groups, &dims, kap_sym(name), tags);
+    struct kap_group *g = kap_groups_restore(s->groups, &dims, kap_sym(name), tags);
     kap_tags_unref(tags);
     return g;
 }

@@ -218,27 +218,14 @@ static enum kap_wanted evaluate_for_series(struct kap_node *n, struct state *s, 
     return pass ? KAP_WANTED : KAP_UNWANTED;
 }
 
-/* Like find_group(), but a new group shares the tag set of `similar` if that has the same dimensions. `similar` is a
- * group of the same series, or NULL. */
-static struct kap_group *find_group_like(struct kap_node *n, struct state *s, const struct kap_point *series,
-                                         const struct kap_group *similar)
-{
-    const struct kap_dims dims = kap_grouper_dims(&s->grouper, series->tags);
-    bool shares = similar && similar->dims->n == dims.n;
-    for (uint32_t i = 0; shares && i < dims.n; i++)
-        shares = similar->dims->names[i] == dims.names[i];
-    return kap_groups_get(kap_node_groups(n), &dims, series->name, shares ? similar->tags : series->tags);
-}
-
 static enum kap_wanted route(struct kap_node *n, void *state, const struct kap_point *series, struct kap_group **group)
 {
     struct state *s = state;
-    const struct kap_group *similar = KAP_STEAL(*group);
     if (!matches_names(s, series))
         return KAP_UNWANTED;
     const enum kap_wanted wanted = evaluate_for_series(n, s, series);
     if (wanted != KAP_UNWANTED)
-        *group = find_group_like(n, s, series, similar);
+        *group = find_group(n, s, series);
     return wanted;
 }
 

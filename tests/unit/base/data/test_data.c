@@ -98,6 +98,26 @@ TEST(groups_of_several_tasks_share_the_text_of_their_id)
     kap_groups_free(others);
 }
 
+TEST(equal_groups_of_all_tasks_share_their_tags)
+{
+    struct kap_groups *gs = kap_groups_new(), *others = kap_groups_new(), *restarted = kap_groups_new();
+    const struct kap_group *g = get(gs, "dc,host", false, "cpu", "host=a,dc=x,cpu=0");
+    const struct kap_group *same = get(others, "dc,host", false, "disk", "host=a,dc=x,path=/");
+    assert_ptr_equal(same->tags, g->tags);
+    const struct kap_tags *saved = tags_of("dc=x,host=a");
+    assert_ptr_equal(kap_groups_restore(restarted, g->dims, kap_sym_empty, saved)->tags, g->tags);
+    kap_tags_unref(saved);
+    STR_EQ(kap_group_id(get(others, "dc,host", true, "cpu", "host=a,dc=x,cpu=0")), "cpu\ndc=x,host=a");
+    const struct kap_tags *kept = kap_tags_ref(g->tags);
+    kap_groups_free(gs);
+    kap_groups_free(restarted);
+    STR_EQ(kap_group_id(same), "dc=x,host=a");
+    kap_groups_free(others);
+    STR_EQ(kept->v[1].val, "a");
+    assert_int_equal(kept->refs, 1);
+    kap_tags_unref(kept);
+}
+
 TEST(test_groups_are_shared)
 {
     struct kap_groups *gs = kap_groups_new();
