@@ -103,7 +103,7 @@ static __attribute__((noinline)) bool select_layout(struct kap_line_parser *lp, 
 /* Returns whether the text at `p` begins with the key of `s` and a space. */
 ALWAYS_INLINE bool starts_with_series(const struct kap_series *s, const char *p, const char *end)
 {
-    return end - p > s->nkey && p[s->nkey] == ' ' && kap_line_bytes_equal(kap_strn(s->key, s->nkey), p);
+    return end - p > s->nkey && p[s->nkey] == ' ' && kap_line_is_series_key(s, p);
 }
 
 /* Returns the series of the line at `p`, trying the predicted one first. Returns NULL if the line needs the slow

@@ -203,6 +203,13 @@ static inline __attribute__((always_inline)) bool kap_line_bytes_equal(struct ka
     return i == s.n;
 }
 
+/* Returns whether the bytes at `p` equal the key of the series. At least as many must be readable there. */
+static inline __attribute__((always_inline)) bool kap_line_is_series_key(const struct kap_series *s, const char *p)
+{
+    return kap_line_bytes_equal(kap_strn(s->head, s->nhead), p) &&
+           (s->nhead == s->nkey || kap_line_bytes_equal(kap_series_get_key_tail(s), p + s->nhead));
+}
+
 /* Guesses the unit of a timestamp as InfluxDB 3 does: it chooses the unit that gives a date near the present. Returns
  * nanoseconds per unit. */
 static inline int64_t kap_line_guess_unit(uint64_t units)

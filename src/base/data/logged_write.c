@@ -214,7 +214,8 @@ static __attribute__((noinline)) size_t register_series(struct kap_logged_writer
     if (is_new) {
         kap_buf_addc(&w->names, 's');
         kap_add_u64(&w->names, run->family_number);
-        kap_add_str(&w->names, kap_strn(s->key, s->nkey));
+        kap_add_u64(&w->names, s->nkey);
+        kap_series_write_key(s, &w->names);
     }
     return number;
 }
@@ -277,12 +278,11 @@ static const struct run *get_run(struct kap_logged_writer *w, struct run_cache *
     return &cache->v[cache->n++];
 }
 
-/* Prefetches a series and the hash of its tags. `tags_offset` is an estimate of how far the tags lie before the
- * series. */
-static inline void prefetch_series(const struct kap_series *s, uint32_t tags_offset)
+/* Prefetches a series and the hash of its tags. These probably lie as far before it as those of `similar` do. */
+static inline void prefetch_series(const struct kap_series *s, const struct kap_series *similar)
 {
     __builtin_prefetch(s);
-    __builtin_prefetch((const void *)((uintptr_t)s - tags_offset + offsetof(struct kap_tags, hash)));
+    __builtin_prefetch((const void *)((uintptr_t)s - (uintptr_t)similar + (uintptr_t)&similar->tags->hash));
 }
 
 /* Writes the usual points from the i-th on, and returns their number. A usual point has the same time and shape as the
@@ -307,7 +307,7 @@ static __attribute__((noinline)) size_t put_usual_points(struct kap_logged_write
          p++, hashes++) {
         const union kap_cell *values = cells + p->first_cell, *const end = values + nfields;
         if (p < last_to_fetch)
-            prefetch_series(p[PREFETCH_AHEAD].series, p->series->tags_offset);
+            prefetch_series(p[PREFETCH_AHEAD].series, p->series);
         *to++ = 0;
         for (uint64_t left = floats; values < end; values++, left >>= 1)
             to = left & 1 ? kap_logged_put_float(to, (uint64_t)values->i) : kap_put_i64(to, values->i);

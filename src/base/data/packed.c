@@ -118,7 +118,13 @@ static char *put_head(struct writer *w, char *to, const struct kap_series *s, un
     const size_t index = is_next ? w->next_series : item_table_intern(&w->series, s, &is_new);
     to = kap_put_u64(to, (is_new ? 0 : encode_series_index(index, w->next_series)) << SERIES_SHIFT | flags);
     w->next_series = index + 1;
-    return is_new ? kap_put_str(to, kap_strn(s->key, s->nkey)) : to;
+    if (!is_new)
+        return to;
+    to = kap_put_bytes(kap_put_u64(to, s->nkey), s->head, s->nhead);
+    if (s->nhead == s->nkey)
+        return to;
+    const struct kap_str tail = kap_series_get_key_tail(s);
+    return kap_put_bytes(to, tail.p, tail.n);
 }
 
 /* Writes a reference to a known shape, or the definition of a new one. */
@@ -249,7 +255,7 @@ static struct kap_series *find_series(struct kap_line_parser *lp, struct kap_str
 {
     struct kap_series *s = lp->next;
     struct kap_error why;
-    if (s && s->family->source == lp->source && s->nkey == key.n && kap_line_bytes_equal(key, s->key)) {
+    if (s && s->family->source == lp->source && s->nkey == key.n && kap_line_is_series_key(s, key.p)) {
         kap_line_advance_series(lp, s);
         return s;
     }

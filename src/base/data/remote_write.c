@@ -222,7 +222,9 @@ static void add_series_points(struct kap_line_parser *lp, struct kap_pb_message 
         if (time->ms > -SAFE_TIME_MS && time->ms < SAFE_TIME_MS) {
             time_ns = time->ms * KAP_MS;
         } else if (kap_line_convert_time(time->ms, KAP_MS, &time_ns, &why) != KAP_OK) {
-            kap_line_reject(lp, kap_strn(s->key, s->nkey), &why);
+            KAP_AUTO_BUF struct kap_buf rejected = { 0 };
+            kap_series_write_key(s, &rejected);
+            kap_line_reject(lp, kap_buf_str(&rejected), &why);
             continue;
         }
         KAP_GROW(b->cells, b->cap_cells, b->ncells + 1);

@@ -6,7 +6,6 @@
  * readers need no reference count on each series. */
 #include "base/data/series.h"
 
-#include "base/containers/buf.h"
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
@@ -26,14 +25,19 @@ struct kap_series_pin {
     struct kap_series_pin *next;
 };
 
+enum { RECENT_IDS = 1024 };
+
 struct kap_series_cache {
-    /* Protects the tables, `ids`, `clock_hand` and the list of epochs. */
+    /* Protects the tables, `ids`, `recent_ids`, `clock_hand` and the list of epochs. */
     kap_rwlock lock;
     struct kap_table series;
     /* The number of series at which eviction starts. */
     size_t max;
     struct kap_series_ids ids;
     uint32_t cap_ids;
+    /* The IDs of recently added series, by the hash of the text of their tags. Series with equal tags usually arrive
+     * together, so this suffices to find lenders. */
+    uint32_t recent_ids[RECENT_IDS];
     /* The ID that the eviction clock has checked last. */
     uint32_t clock_hand;
     /* Memory of all series that have not been freed yet. */
@@ -65,9 +69,20 @@ struct kap_series_cache *kap_series_cache_new(size_t max, const struct kap_serie
     return c;
 }
 
+static bool has_lender(const struct kap_series *s)
+{
+    return kap_series_get_tag_owner(s) != s;
+}
+
 static size_t series_bytes(const struct kap_series *s)
 {
-    return s->tags_offset + sizeof *s + s->nkey;
+    return (has_lender(s) ? 0 : kap_tags_base_bytes(s->ntags)) + sizeof *s + s->nhead;
+}
+
+void kap_series_write_key(const struct kap_series *s, struct kap_buf *out)
+{
+    kap_buf_addn(out, s->head, s->nhead);
+    kap_buf_add(out, kap_series_get_key_tail(s));
 }
 
 void kap_series_free(struct kap_series_cache *c, struct kap_series *s)
@@ -77,7 +92,10 @@ void kap_series_free(struct kap_series_cache *c, struct kap_series *s)
     KAP_GROW(c->free_ids, c->cap_free_ids, c->nfree_ids + 1);
     c->free_ids[c->nfree_ids++] = s->id;
     kap_unlock(&c->ids_lock);
-    kap_tags_unref(kap_series_tags(s));
+    const struct kap_tags *tags = s->tags;
+    if (has_lender(s))
+        kap_small_free(s);
+    kap_tags_unref(tags);
 }
 
 static void free_list(struct kap_series_cache *c, struct kap_series *list)
@@ -209,12 +227,18 @@ const struct kap_series_ids *kap_series_ids(const struct kap_series_cache *c)
     return &c->ids;
 }
 
+static bool has_key(const struct kap_series *s, struct kap_str key)
+{
+    return s->nkey == key.n && memcmp(s->head, key.p, s->nhead) == 0 &&
+           kap_str_eq(kap_series_get_key_tail(s), kap_strn(key.p + s->nhead, key.n - s->nhead));
+}
+
 struct kap_series *kap_series_find(struct kap_series_cache *c, const struct kap_source *source, struct kap_str key,
                                    uint64_t hash)
 {
     struct kap_series *s;
     for (size_t at = 0; (s = kap_table_match(&c->series, hash, &at));)
-        if (s->family->source == source && s->nkey == key.n && memcmp(s->key, key.p, key.n) == 0) {
+        if (s->family->source == source && has_key(s, key)) {
             kap_series_mark_used(s);
             return s;
         }
@@ -456,8 +480,7 @@ static bool points_into(struct kap_str part, struct kap_str of)
 
 /* Allocates a series with this layout: the tag set, the struct, the key, and the tag values that had to be unescaped.
  * All other values point into the key. */
-static struct kap_series *new_series(const struct kap_family *f, struct kap_str key, uint64_t hash,
-                                     const struct key_parts *k)
+static struct kap_series *new_series_with_tags(struct kap_str key, const struct key_parts *k)
 {
     size_t unescaped = 0;
     for (size_t i = 0; i < k->n; i++)
@@ -465,24 +488,44 @@ static struct kap_series *new_series(const struct kap_family *f, struct kap_str 
     const size_t tags_bytes = kap_tags_base_bytes(k->n);
     char *memory = kap_small_alloc(tags_bytes + sizeof(struct kap_series) + key.n + unescaped);
     struct kap_series *s = (struct kap_series *)(void *)(memory + tags_bytes);
-    *s = (struct kap_series){ .family = f, .hash = (uint32_t)hash, .next_id = UINT32_MAX, .was_used = true };
-    s->tags_offset = (uint32_t)tags_bytes;
-    s->nkey = (uint16_t)key.n;
-    s->needs_slow_path = memmem(key.p, key.n, "\\\\ ", 3) != NULL || memchr(key.p, '\n', key.n);
-    memcpy(s->key, key.p, key.n);
-    char *more = s->key + key.n;
+    *s = (struct kap_series){ .ntags = (uint16_t)k->n, .nhead = (uint16_t)key.n };
+    memcpy(s->head, key.p, key.n);
+    char *more = s->head + key.n;
     for (size_t i = 0; i < k->n; i++) {
         struct kap_str *val = &k->tags[i].val;
         if (points_into(*val, key)) {
-            val->p = s->key + (val->p - key.p);
+            val->p = s->head + (val->p - key.p);
             continue;
         }
         memcpy(more, val->p, val->n);
         val->p = more;
         more += val->n;
     }
-    kap_tags_init_in_place(memory, k->tags, k->n);
+    s->tags = kap_tags_init_in_place(memory, k->tags, k->n);
     return s;
+}
+
+/* Allocates a series that stores only `head`. Its reference to the tags keeps the lender's key in memory too. */
+static struct kap_series *new_series_with_lender(struct kap_str head, const struct kap_series *lender)
+{
+    struct kap_series *s = kap_small_alloc(sizeof *s + head.n);
+    *s = (struct kap_series){ .tags = kap_tags_ref(lender->tags), .ntags = lender->ntags, .nhead = (uint16_t)head.n };
+    memcpy(s->head, head.p, head.n);
+    return s;
+}
+
+/* Returns the part of a key after the measurement. */
+static struct kap_str get_tag_text(struct kap_str key)
+{
+    const size_t from = KAP_MIN(scan_to(key, 1, ','), key.n);
+    return kap_strn(key.p + from, key.n - from);
+}
+
+/* Returns the owner of the tags of the series with this ID, or NULL unless that exists and has this text of tags. */
+static const struct kap_series *find_lender(const struct kap_series_cache *c, uint32_t id, struct kap_str tag_text)
+{
+    const struct kap_series *owner = id < c->ids.n && c->ids.v[id] ? kap_series_get_tag_owner(c->ids.v[id]) : NULL;
+    return owner && kap_str_eq(get_tag_text(kap_strn(owner->head, owner->nkey)), tag_text) ? owner : NULL;
 }
 
 /* Returns the family of a measurement, and creates it if necessary. The caller holds the write lock. */
@@ -518,9 +561,19 @@ static void track_tag_keys(struct kap_family *f, const struct kap_tags *tags)
 static struct kap_series *insert_series(struct kap_series_cache *c, struct kap_family *f, struct kap_str key,
                                         uint64_t hash, const struct key_parts *k)
 {
-    struct kap_series *s = new_series(f, key, hash, k);
-    track_tag_keys(f, kap_series_tags(s));
-    s->id = allocate_id(c);
+    const struct kap_str tag_text = get_tag_text(key);
+    uint32_t *recent_id = &c->recent_ids[kap_str_hash(tag_text) % RECENT_IDS];
+    const struct kap_series *lender = find_lender(c, *recent_id, tag_text);
+    struct kap_series *s = lender ? new_series_with_lender(kap_strn(key.p, key.n - tag_text.n), lender)
+                                  : new_series_with_tags(key, k);
+    s->family = f;
+    s->hash = (uint32_t)hash;
+    s->nkey = (uint16_t)key.n;
+    s->needs_slow_path = memmem(key.p, key.n, "\\\\ ", 3) != NULL || memchr(key.p, '\n', key.n);
+    atomic_init(&s->next_id, UINT32_MAX);
+    atomic_init(&s->was_used, true);
+    track_tag_keys(f, s->tags);
+    s->id = *recent_id = allocate_id(c);
     c->ids.v[s->id] = s;
     kap_table_add(&c->series, hash, s);
     atomic_fetch_add(&c->bytes, series_bytes(s));

@@ -12,6 +12,7 @@
 #ifndef KAP_BASE_DATA_SERIES_H
 #define KAP_BASE_DATA_SERIES_H
 
+#include "base/containers/buf.h"
 #include "base/error.h"
 #include "base/data/tags.h"
 
@@ -48,9 +49,11 @@ struct kap_family {
 };
 
 /* One series. There may be millions, so it is kept small: it lies directly after its tag set in one allocation, and the
- * tag values point into its key. */
+ * tag values point into its key. But the measurements of a host or container often have the same tags. Such a series
+ * has a small allocation of its own, and uses the tag set and the end of the key of the first one, its *lender*. */
 struct kap_series {
     const struct kap_family *family;
+    const struct kap_tags *tags;
     union {
         /* Hash of the key and source, while the series is in the cache. */
         uint32_t hash;
@@ -60,23 +63,41 @@ struct kap_series {
     uint32_t id;
     /* ID of the series that followed this one in the input last time. The parser uses it as a prediction. */
     _Atomic uint32_t next_id;
-    /* Distance in bytes from the start of the tag set to this struct. */
-    uint32_t tags_offset;
-    /* Length of `key`, which is not terminated. */
-    uint16_t nkey;
+    /* The number of tags, by which they can be prefetched, and the lender be found, without reading them. */
+    uint16_t ntags;
+    /* The length of the key, and that of `head`. */
+    uint16_t nkey, nhead;
     /* The series was used since the eviction clock last checked it. */
     _Atomic bool was_used;
     /* The key contains a newline, or two backslashes before a space. Only the parser's slow path finds the end of such
      * a line correctly. */
     bool needs_slow_path;
-    char key[];
+    /* The whole key, or only the measurement if the series has a lender. It is not terminated. */
+    char head[];
 };
 
 /* Returns the tag set of the series. The series holds a reference to it, and the caller gets none. */
 static inline const struct kap_tags *kap_series_tags(const struct kap_series *s)
 {
-    return (const struct kap_tags *)(const void *)((const char *)s - s->tags_offset);
+    return s->tags;
 }
+
+/* Returns the series in whose allocation the tags are, which is `s` or its lender. That may have been evicted. */
+static inline const struct kap_series *kap_series_get_tag_owner(const struct kap_series *s)
+{
+    return (const struct kap_series *)(const void *)(s->tags->v + s->ntags);
+}
+
+/* Returns the part of the key that follows `head`. */
+static inline struct kap_str kap_series_get_key_tail(const struct kap_series *s)
+{
+    const struct kap_series *owner = kap_series_get_tag_owner(s);
+    const size_t n = (size_t)s->nkey - s->nhead;
+    return kap_strn(owner->head + owner->nkey - n, n);
+}
+
+/* Appends the key to `out`. */
+void kap_series_write_key(const struct kap_series *s, struct kap_buf *out);
 
 struct kap_series_cache;
 struct kap_series_pin;

@@ -50,7 +50,8 @@ void kap_prefetch_task_points(const struct kap_instance *s, const struct kap_lin
     for (uint32_t i = 0; i < n; i++) {
         const struct kap_series *series = b->points[v[i].point].series;
         /* Rows need only the hash of their tags, except for the first one and for those that a condition reads. */
-        prefetch_range(kap_series_tags(series), i && v[i].decided ? sizeof(struct kap_tags) : series->tags_offset);
+        const size_t ntags = i && v[i].decided ? 0 : series->ntags;
+        prefetch_range(kap_series_tags(series), sizeof(struct kap_tags) + ntags * sizeof(struct kap_tag));
         indexes[i] = v[i].group ? v[i].group->index : UINT32_MAX;
         for (size_t k = 0; k < nnodes && indexes[i] < nodes[k]->nby_index; k++) {
             __builtin_prefetch((const void *)&nodes[k]->by_index[indexes[i]]);

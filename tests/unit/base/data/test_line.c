@@ -474,9 +474,45 @@ TEST_WITH(test_similar_series, set_up, tear_down)
             kap_buf_addf(&body, "m v=1\n%s v=1\n", key);
             for (int round = 0; round < 2; round++) {
                 assert_int_equal(kap_line_parse(parser, cache, &source, kap_buf_str(&body), &opts, &b, NULL), KAP_OK);
-                assert_memory_equal(b.points[3].series->key, key, n);
+                assert_memory_equal(b.points[3].series->head, key, n);
             }
         }
+    kap_line_batch_done(&b);
+}
+
+/* Parses the lines of these keys twice, so that the second pass relies on predictions, and checks the series. */
+static void parse_keys(const char *const *keys, size_t n, struct kap_line_batch *ret)
+{
+    KAP_AUTO_BUF struct kap_buf body = { 0 }, key = { 0 };
+    for (size_t i = 0; i < 2 * n; i++)
+        kap_buf_addf(&body, "%s v=1\n", keys[i % n]);
+    const struct kap_line_options opts = { .unit_ns = 1 };
+    assert_int_equal(kap_line_parse(parser, cache, &source, kap_buf_str(&body), &opts, ret, NULL), KAP_OK);
+    for (size_t i = 0; i < 2 * n; i++) {
+        kap_buf_reset(&key);
+        kap_series_write_key(ret->points[i].series, &key);
+        STR_EQ(kap_buf_str(&key), keys[i % n]);
+        assert_ptr_equal(ret->points[i].series, ret->points[i % n].series);
+    }
+}
+
+TEST_WITH(series_with_equal_tags_share_them, set_up, tear_down)
+{
+    struct kap_line_batch b = { 0 };
+    parse_keys((const char *[]){ "mem,dc=x\\ y,host=a", "swap,dc=x\\ y,host=a", "a\\,b,dc=x\\ y,host=a" }, 3, &b);
+    const struct kap_tags *tags = kap_series_tags(b.points[0].series);
+    assert_ptr_equal(kap_series_tags(b.points[1].series), tags);
+    assert_ptr_equal(kap_series_tags(b.points[2].series), tags);
+    /* The predicted series differs only in the part of the key that it has borrowed. */
+    parse_keys((const char *[]){ "mem,dc=x\\ y,host=a", "swap,dc=x\\ y,host=b" }, 2, &b);
+    /* The lender is evicted, and its ID and any freed memory are used again. */
+    for (int round = 0; round < 3; round++) {
+        parse_keys((const char *[]){ "swap,dc=x\\ y,host=a" }, 1, &b);
+        kap_series_age(cache, 1000);
+    }
+    assert_int_equal(kap_series_cache_len(cache), 1);
+    parse_keys((const char *[]){ "mem,dc=x\\ z,host=c", "swap,dc=x\\ y,host=a" }, 2, &b);
+    STR_EQ(kap_series_tags(b.points[1].series)->v[0].val, "x y");
     kap_line_batch_done(&b);
 }
 

@@ -52,7 +52,9 @@ static void describe_points(const struct kap_line_batch *b, const char *skipped_
         const struct kap_line_point *p = &b->points[i];
         if (kap_str_is(kap_sym_str(p->series->family->name), skipped_measurement))
             continue;
-        kap_buf_addf(out, "\n%.*s %lld", (int)p->series->nkey, p->series->key, (long long)p->time_ns);
+        kap_buf_addc(out, '\n');
+        kap_series_write_key(p->series, out);
+        kap_buf_addf(out, " %lld", (long long)p->time_ns);
         for (uint32_t k = 0; k < p->shape->n; k++) {
             const struct kap_field *f = &p->shape->fields[k];
             kap_buf_addf(out, " %.*s:%d=", KAP_STR_ARG(kap_sym_str(f->key)), (int)f->v.type);
