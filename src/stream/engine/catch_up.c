@@ -158,10 +158,11 @@ static void route_point(struct kap_feeder *f, const struct kap_past_batch *batch
     /* Whether a task may have a new group depends on the time of the entry (budget.c). */
     kap_pin_entry_time(&entry->at);
     const struct kap_series_route *r = kap_routes_get(&f->routes, f->pass->engine, &batch->points.points[i]);
-    const struct kap_target *targets = kap_route_targets(r);
-    for (const struct kap_target *to = targets; to < targets + r->one.n; to++)
-        if (!to->branch->is_dead && kap_lagging_task_needs_entry(to->branch->task->lagging, entry))
-            kap_by_task_put(f->worker, to, i);
+    for (uint32_t k = 0; k < r->branches->n; k++) {
+        const struct kap_target to = kap_route_get_target(r, k);
+        if (!to.branch->is_dead && kap_lagging_task_needs_entry(to.branch->task->lagging, entry))
+            kap_by_task_put(f->worker, &to, i);
+    }
 }
 
 static void feed_batch(struct kap_feeder *f, const struct kap_past_batch *batch)

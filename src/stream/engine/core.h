@@ -26,6 +26,7 @@
 #ifndef KAP_STREAM_ENGINE_CORE_H
 #define KAP_STREAM_ENGINE_CORE_H
 
+#include "base/containers/table.h"
 #include "base/data/line.h"
 #include "base/threads/lock.h"
 #include "stream/engine/budget.h"
@@ -149,7 +150,7 @@ struct kap_branch {
     struct kap_instance *instance;
     /* The task has left the worker, so `node`, `instance` and `task` may have been freed. */
     bool is_dead;
-    /* One reference for each route, and one while the task is on the worker. */
+    /* One reference for each list of branches, and one while the task is on the worker. */
     uint32_t refs;
     struct kap_task *task;
     /* The database, measurement and tag value that the node selects. */
@@ -259,28 +260,37 @@ struct kap_target {
     struct kap_branch *branch;
     /* The group of the series in that task, with a reference. NULL if it is not known from the series alone. */
     struct kap_group *group;
-    /* Belongs to the route: the table's `version` when it was built. */
-    uint32_t version;
-    /* Belongs to the route: its number of targets. */
-    uint32_t n : 31;
     /* The branch takes every point of the series, so its condition need not be evaluated. */
-    uint32_t decided : 1;
+    bool decided;
 };
 
-/* The branches that read one series. There may be millions of routes, and most have one target, so a route is only as
- * large as a target. `one.n` and `one.version` are always valid. With one target, `one` is that target; with more,
- * `many` points to an array. A route whose version differs from its table's is stale. */
+/* The branches that read a series. All series of a routing table that have the same branches share one list. */
+struct kap_branch_list {
+    /* The table's `version` when the list was built, or 0 if a task has refused its group. The routes are stale if the
+     * table has another version. */
+    uint32_t version;
+    /* The number of routes that use the list, and its hash in the table. */
+    uint32_t refs, hash;
+    /* The targets, without groups. */
+    uint32_t n;
+    struct kap_target v[];
+};
+
+/* The targets of one series. There may be millions of routes, so a route has only the groups. */
 struct kap_series_route {
+    /* It is NULL until the route is built. */
+    struct kap_branch_list *branches;
     union {
-        struct kap_target one;
-        struct kap_target *many; /* Overlaps only `one.branch`. */
+        struct kap_group *group;   /* The group in the only branch. */
+        struct kap_group **groups; /* The group in each of several branches. */
     };
 };
 
-/* Returns the array of the route's `one.n` targets. */
-static inline const struct kap_target *kap_route_targets(const struct kap_series_route *r)
+/* Returns the target of a route in its branch with index `i`. */
+static inline struct kap_target kap_route_get_target(const struct kap_series_route *r, uint32_t i)
 {
-    return r->one.n == 1 ? &r->one : r->many;
+    const struct kap_branch_list *list = r->branches;
+    return (struct kap_target){ list->v[i].branch, list->n == 1 ? r->group : r->groups[i], list->v[i].decided };
 }
 
 struct kap_index; /* Finds the branches that may read a series (index.c). */
@@ -294,6 +304,11 @@ struct kap_routes {
     uint32_t n;
     /* Increasing it makes all routes stale, which is needed after a change of the index. It begins at 1. */
     uint32_t version;
+    /* The struct kap_branch_list of all routes. */
+    struct kap_table branch_lists;
+    /* A reused buffer for the targets of the route that is being built. */
+    struct kap_target *targets;
+    size_t targets_cap;
 };
 
 /* The points of the worker's current batch that are queued for their tasks (by_task.c). Consecutive points usually go
@@ -577,8 +592,8 @@ const struct kap_series_route *kap_routes_build(struct kap_routes *all, struct k
 static inline const struct kap_series_route *kap_routes_get(struct kap_routes *all, struct kap_engine *e,
                                                             const struct kap_line_point *p)
 {
-    const bool is_valid = p->series_id < all->n && all->v[p->series_id].one.version == all->version;
-    return is_valid ? &all->v[p->series_id] : kap_routes_build(all, e, p);
+    const struct kap_branch_list *list = p->series_id < all->n ? all->v[p->series_id].branches : NULL;
+    return list && list->version == all->version ? &all->v[p->series_id] : kap_routes_build(all, e, p);
 }
 /* Drops the route of the series with this ID. */
 void kap_routes_forget(struct kap_routes *all, uint32_t id);

@@ -7,6 +7,7 @@
 #include "stream/engine/core.h"
 
 #include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
 
 /* The process's memory is measured once for this many series. */
 enum { SERIES_PER_MEMORY_CHECK = 4096 };
@@ -17,18 +18,68 @@ void kap_branch_unref(struct kap_branch *b)
         kap_free(b);
 }
 
-/* Releases the branches and groups of a route, and leaves it empty and stale. */
-static void drop_targets(struct kap_series_route *r)
+static uint32_t hash_branches(const struct kap_target *targets, uint32_t n, uint32_t version)
 {
-    const struct kap_target *targets = kap_route_targets(r);
-    for (uint32_t i = 0; i < r->one.n; i++) {
-        struct kap_branch *b = targets[i].branch;
-        if (!b->is_dead && targets[i].group) /* The groups of a dead branch were freed with its task. */
-            kap_group_unref(b->instance->groups, targets[i].group);
-        kap_branch_unref(b);
+    uint64_t hash = version;
+    for (uint32_t i = 0; i < n; i++)
+        hash = (hash + (uintptr_t)targets[i].branch + targets[i].decided) * UINT64_C(0x9e3779b97f4a7c15);
+    return (uint32_t)(hash >> 32);
+}
+
+static bool has_branches(const struct kap_branch_list *list, const struct kap_target *targets, uint32_t n)
+{
+    if (list->n != n)
+        return false;
+    for (uint32_t i = 0; i < n; i++)
+        if (list->v[i].branch != targets[i].branch || list->v[i].decided != targets[i].decided)
+            return false;
+    return true;
+}
+
+/* Returns a new reference to the list with this version and the branches of the targets. */
+static struct kap_branch_list *intern_branches(struct kap_routes *all, const struct kap_target *targets, uint32_t n,
+                                               uint32_t version)
+{
+    const uint32_t hash = hash_branches(targets, n, version);
+    struct kap_branch_list *list;
+    for (size_t at = 0; (list = kap_table_match(&all->branch_lists, hash, &at));)
+        if (list->version == version && has_branches(list, targets, n)) {
+            list->refs++;
+            return list;
+        }
+    list = kap_small_alloc(sizeof *list + n * sizeof *list->v);
+    *list = (struct kap_branch_list){ .version = version, .refs = 1, .hash = hash, .n = n };
+    for (uint32_t i = 0; i < n; i++) {
+        list->v[i] = (struct kap_target){ .branch = targets[i].branch, .decided = targets[i].decided };
+        targets[i].branch->refs++;
     }
-    if (r->one.n > 1)
-        kap_free(r->many);
+    kap_table_add(&all->branch_lists, hash, list);
+    return list;
+}
+
+static void release_branches(struct kap_routes *all, struct kap_branch_list *list)
+{
+    if (--list->refs > 0)
+        return;
+    for (uint32_t i = 0; i < list->n; i++)
+        kap_branch_unref(list->v[i].branch);
+    kap_table_remove(&all->branch_lists, list->hash, list);
+    kap_small_free(list);
+}
+
+/* Releases the branches and groups of a route, and leaves it unbuilt. */
+static void drop_targets(struct kap_routes *all, struct kap_series_route *r)
+{
+    if (!r->branches)
+        return;
+    for (uint32_t i = 0; i < r->branches->n; i++) {
+        const struct kap_target to = kap_route_get_target(r, i);
+        if (!to.branch->is_dead && to.group) /* The groups of a dead branch were freed with its task. */
+            kap_group_unref(to.branch->instance->groups, to.group);
+    }
+    if (r->branches->n > 1)
+        kap_small_free((void *)r->groups);
+    release_branches(all, r->branches);
     *r = (struct kap_series_route){ 0 };
 }
 
@@ -81,7 +132,8 @@ static void make_route(struct kap_routes *all, struct kap_series_route *r, const
     bool is_refused = false;
     struct kap_branch **found;
     const size_t n = kap_index_candidates(all->index, s, &found);
-    struct kap_target *targets = n > 1 ? KAP_ARRAY(struct kap_target, n) : &r->one;
+    KAP_GROW(all->targets, all->targets_cap, n);
+    struct kap_target *targets = all->targets;
     uint32_t ntargets = 0;
     for (size_t i = 0; i < n; i++) {
         struct kap_group *group = NULL;
@@ -95,18 +147,17 @@ static void make_route(struct kap_routes *all, struct kap_series_route *r, const
         targets[ntargets++] = (struct kap_target){ .branch = found[i],
                                                    .group = group,
                                                    .decided = wanted == KAP_WANTED };
-        found[i]->refs++;
     }
     if (ntargets > 1) {
         qsort(targets, ntargets, sizeof *targets, target_cmp);
-        r->many = ntargets < n ? kap_realloc(targets, ntargets * sizeof *targets) : targets;
-    } else if (n > 1) {
-        r->one = targets[0];
-        kap_free(targets);
+        r->groups = (struct kap_group **)kap_small_alloc(ntargets * sizeof *r->groups);
+        for (uint32_t i = 0; i < ntargets; i++)
+            r->groups[i] = targets[i].group;
+    } else if (ntargets == 1) {
+        r->group = targets[0].group;
     }
-    r->one.n = ntargets;
-    r->one.version = is_refused ? 0 : all->version;
-    drop_targets(&former);
+    r->branches = intern_branches(all, targets, ntargets, is_refused ? 0 : all->version);
+    drop_targets(all, &former);
 }
 
 const struct kap_series_route *kap_routes_build(struct kap_routes *all, struct kap_engine *e,
@@ -147,14 +198,14 @@ void kap_routes_prefetch(const struct kap_routes *all, const struct kap_line_bat
     for (size_t i = 0; i < b->n; i++) {
         const uint32_t id = b->points[i].series_id;
         if (id < all->n)
-            __builtin_prefetch(all->v[id].many);
+            __builtin_prefetch((const void *)all->v[id].groups);
     }
 }
 
 void kap_routes_forget(struct kap_routes *all, uint32_t id)
 {
     if (id < all->n)
-        drop_targets(&all->v[id]);
+        drop_targets(all, &all->v[id]);
 }
 
 void kap_routes_init(struct kap_routes *all)
@@ -166,7 +217,9 @@ void kap_routes_init(struct kap_routes *all)
 void kap_routes_done(struct kap_routes *all)
 {
     for (uint32_t i = 0; i < all->n; i++)
-        drop_targets(&all->v[i]);
+        drop_targets(all, &all->v[i]);
     kap_free(all->v);
+    kap_free(all->targets);
+    kap_table_done(&all->branch_lists);
     kap_index_free(all->index);
 }

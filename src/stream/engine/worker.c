@@ -418,10 +418,14 @@ static inline void queue_point(struct kap_worker *w, const struct kap_target *to
     }
 }
 
-/* Returns true if the branch is a live from() node of the task whose points are being collected. */
-static inline bool is_of_current_task(const struct kap_by_task *q, const struct kap_branch *b)
+/* Returns true if the list is up to date and has only one branch, which is a live from() node of the task whose points
+ * are being collected. */
+static inline bool leads_to_current_task(const struct kap_worker *w, const struct kap_branch_list *list)
 {
-    return b->task == q->current_task && !b->is_dead && b->node;
+    if (list->n != 1)
+        return false;
+    const struct kap_branch *b = list->v[0].branch;
+    return b->task == w->by_task.current_task && list->version == w->routes.version && !b->is_dead && b->node;
 }
 
 /* The fast path for the usual case: queues the points from index `i` on, as long as each has a valid route with one
@@ -431,26 +435,27 @@ static size_t queue_for_current_task(struct kap_worker *w, const struct kap_line
     struct kap_by_task *q = &w->by_task;
     const struct kap_line_point *const points = b->points; /* Local copies, so that they stay in registers. */
     const struct kap_series_route *const routes = w->routes.v;
-    const struct kap_branch *branch = routes[points[i].series_id].one.branch;
-    const struct kap_graph_node *node = branch->node->gn;
-    const uint32_t nroutes = w->routes.n, version = w->routes.version;
+    const struct kap_branch_list *list = routes[points[i].series_id].branches;
+    const struct kap_graph_node *node = list->v[0].branch->node->gn;
+    struct kap_target to = list->v[0];
+    const uint32_t nroutes = w->routes.n;
     const size_t end = KAP_MIN(w->gathered.ends[w->gathered.current], i + q->latest_limit - q->nlatest);
     struct kap_rows_entry *next = q->latest + q->nlatest;
     for (; i < end && points[i].series_id < nroutes; i++) {
-        const struct kap_target *to = &routes[points[i].series_id].one;
-        if (to->version != version || to->n != 1)
-            break;
-        if (__builtin_expect(to->branch != branch, 0)) {
-            if (!is_of_current_task(q, to->branch))
+        const struct kap_series_route *r = &routes[points[i].series_id];
+        if (__builtin_expect(r->branches != list, 0)) {
+            list = r->branches;
+            if (!list || !leads_to_current_task(w, list))
                 break;
-            branch = to->branch;
-            node = branch->node->gn;
+            to = list->v[0];
+            node = to.branch->node->gn;
         }
+        to.group = r->group;
         __builtin_prefetch(points[i].series); /* The task will read the series and the group when it runs. */
-        __builtin_prefetch(to->group);
+        __builtin_prefetch(to.group);
         /* Another processor has written the points, so they are not in this one's caches. */
         __builtin_prefetch(&points[KAP_MIN(i + POINTS_AHEAD, b->n)]);
-        kap_by_task_set_entry(next++, to, node, (uint32_t)i);
+        kap_by_task_set_entry(next++, &to, node, (uint32_t)i);
     }
     q->nlatest = (uint32_t)(next - q->latest);
     if (q->nlatest == q->latest_limit)
@@ -472,14 +477,15 @@ static void route_write(struct kap_worker *w, uint32_t index)
     kap_pin_entry_time(&in->at);
     for (size_t i = end - in->batch.n; i < end;) {
         const struct kap_series_route *r = kap_routes_get(&w->routes, w->engine, &b->points[i]);
-        if (r->one.n == 1 && is_of_current_task(&w->by_task, r->one.branch) && !w->backfilled_tasks && r->one.version) {
+        if (leads_to_current_task(w, r->branches) && !w->backfilled_tasks) {
             i = queue_for_current_task(w, b, i);
             continue;
         }
-        const struct kap_target *targets = kap_route_targets(r);
-        for (uint32_t k = 0; k < r->one.n; k++)
-            if (!w->backfilled_tasks || !kap_backfill_overlap_has(w, targets[k].branch, i))
-                queue_point(w, &targets[k], i);
+        for (uint32_t k = 0, n = r->branches->n; k < n; k++) {
+            const struct kap_target to = kap_route_get_target(r, k);
+            if (!w->backfilled_tasks || !kap_backfill_overlap_has(w, to.branch, i))
+                queue_point(w, &to, i);
+        }
         i++;
     }
 }

@@ -4,6 +4,7 @@
 
 #include "base/data/packed.h"
 #include "base/memory/mem.h"
+#include "stream/engine/core.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/engine/watched_series.h"
 #include "stream/runtime/instance.h"
@@ -257,6 +258,28 @@ TEST(test_routing)
     FAILS(kap_engine_stop(e, KAP_STR("any"), false, &err), &err, "task any is not executing");
     kap_engine_free(e);
     assert_int_equal(opened, closed);
+}
+
+TEST(series_with_the_same_branches_share_their_list)
+{
+    struct kap_error err;
+    struct kap_engine *e = make(1, (struct kap_engine_limits){ 0 });
+    const struct selection any = { 0 }, cpu = { "cpu", NULL, NULL };
+    KAP_AUTO_BUF struct kap_buf lines = { 0 };
+    for (int i = 0; i < 100; i++)
+        kap_buf_addf(&lines, "cpu,host=%d v=1 1\nmem,host=%d v=1 1\n", i, i);
+    OK(start(e, "any", &any, 1, (struct sink_config){ 1 }, &err), &err);
+    OK(start(e, "cpu", &cpu, 1, (struct sink_config){ 2 }, &err), &err);
+    put(e, "rp", lines.p);
+    kap_engine_drain(e);
+    assert_int_equal(e->workers[0].routes.branch_lists.n, 2);
+    OK(kap_engine_stop(e, KAP_STR("cpu"), true, &err), &err);
+    put(e, "rp", lines.p);
+    kap_engine_drain(e);
+    assert_int_equal(e->workers[0].routes.branch_lists.n, 1);
+    assert_int_equal(seen[1], 400);
+    assert_int_equal(seen[2], 100);
+    kap_engine_free(e);
 }
 
 struct tag {
