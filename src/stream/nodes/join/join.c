@@ -5,6 +5,8 @@
  * *inner* join drops an incomplete set, and an *outer* join, which has fill(), completes it with fill values. With
  * on(), messages first pass through join_on.c. */
 #include "stream/nodes/join/join_impl.h"
+
+#include "base/memory/small_alloc.h"
 #include "stream/nodes/nodes.h"
 
 /* Version 2 added whether each parent has or has deleted a group, version 3 the progress of each parent for all groups,
@@ -80,31 +82,30 @@ static void close_join(struct kap_node *n, void *state)
 
 static void group_open(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
-    const struct state *s = state;
+    struct state *s = state;
     struct group *g = gs;
-    g->latest_ns = KAP_ARRAY(int64_t, s->nparents);
-    g->latest_exact_ns = s->cfg->tolerance_ns ? KAP_ARRAY(int64_t, s->nparents) : NULL;
-    g->stays = KAP_ARRAY(uint8_t, s->nparents);
-    g->columns = s->columns ? KAP_ARRAY(uint16_t, s->nparents) : NULL;
-    for (size_t i = 0; i < s->nparents; i++)
+    const size_t ntimes = s->cfg->tolerance_ns ? 2 * s->nparents : s->nparents, ncolumns = s->columns ? s->nparents : 0;
+    s->ngroups++;
+    g->latest_ns = kap_small_calloc(ntimes * sizeof *g->latest_ns + ncolumns * sizeof *g->columns + s->nparents);
+    g->latest_exact_ns = s->cfg->tolerance_ns ? g->latest_ns + s->nparents : NULL;
+    uint16_t *columns = (uint16_t *)(void *)(g->latest_ns + ntimes);
+    g->columns = s->columns ? columns : NULL;
+    g->stays = (uint8_t *)(columns + ncolumns);
+    for (size_t i = 0; i < ntimes; i++)
         g->latest_ns[i] = JOIN_NEVER;
-    for (size_t i = 0; g->latest_exact_ns && i < s->nparents; i++)
-        g->latest_exact_ns[i] = JOIN_NEVER;
 }
 
 static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
-    const struct state *s = state;
+    struct state *s = state;
     struct group *g = gs;
     while (g->first)
         join_set_pop(n, state, g);
     for (size_t i = 0; g->columns && i < s->nparents; i++)
         join_columns_release(n, s->columns, i, &g->columns[i]);
-    join_set_free(n, state, g->spare);
-    kap_free(g->latest_ns);
-    kap_free(g->latest_exact_ns);
-    kap_free(g->stays);
-    kap_free(g->columns);
+    s->ngroups--;
+    join_trim_spare_sets(n, s);
+    kap_small_free(g->latest_ns);
 }
 
 /* --- Processing messages --- */

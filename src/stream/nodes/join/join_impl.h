@@ -116,6 +116,9 @@ struct state {
     int64_t *progress_ns;
     /* A parent that is further behind the others than this is idle. */
     int64_t idle_ns;
+    /* Removed sets whose memory is kept for the next ones, linked by `next`. There is at most one for each group. */
+    struct set *spares;
+    size_t nspares, ngroups;
     /* The memory of all waiting sets and messages. */
     int64_t buffered_bytes;
     /* The latest result of join_round(). */
@@ -142,10 +145,8 @@ struct set {
 struct group {
     /* The waiting sets, sorted by time. Sets of the same time are in the order of their creation. */
     struct set *first, *last;
-    /* A removed set whose memory is kept for the next one, or NULL. */
-    struct set *spare;
     /* By parent: its latest time, rounded to the tolerance. It is JOIN_NEVER before the first, and INT64_MAX once the
-     * parent has deleted the group. */
+     * parent has deleted the group. The following arrays are in its allocation. */
     int64_t *latest_ns;
     /* By parent: the same time without rounding. NULL if there is no tolerance. */
     int64_t *latest_exact_ns;
@@ -181,8 +182,8 @@ static inline int64_t join_get_tick(const struct state *s, size_t src, int64_t t
 
 /* --- join_sets.c --- */
 
-/* Frees a set that has no messages. Accepts NULL. */
-void join_set_free(struct kap_node *n, const struct state *s, struct set *set);
+/* Frees the spare sets that exceed the number of groups. */
+void join_trim_spare_sets(struct kap_node *n, struct state *s);
 /* Removes the group's oldest set, and frees its messages. */
 void join_set_pop(struct kap_node *n, struct state *s, struct group *g);
 /* Returns the latest time of any parent in the group, or JOIN_NEVER. */

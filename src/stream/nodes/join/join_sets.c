@@ -13,23 +13,29 @@ static size_t set_bytes(const struct state *s)
     return sizeof(struct set) + s->nparents * sizeof(struct kap_message);
 }
 
-/* Returns a zeroed set, and reuses the group's spare one if there is one. */
-static struct set *new_set(struct kap_node *n, const struct state *s, struct group *g)
+static struct set *take_spare_set(struct state *s)
 {
-    struct set *set = g->spare;
-    g->spare = NULL;
-    if (set)
-        return memset(set, 0, set_bytes(s));
+    struct set *set = s->spares;
+    s->spares = set->next;
+    s->nspares--;
+    return set;
+}
+
+/* Returns a zeroed set, and reuses a spare one if there is one. */
+static struct set *new_set(struct kap_node *n, struct state *s)
+{
+    if (s->spares)
+        return memset(take_spare_set(s), 0, set_bytes(s));
     kap_node_charge(n, (int64_t)set_bytes(s));
     return kap_calloc(1, set_bytes(s));
 }
 
-void join_set_free(struct kap_node *n, const struct state *s, struct set *set)
+void join_trim_spare_sets(struct kap_node *n, struct state *s)
 {
-    if (!set)
-        return;
-    kap_node_charge(n, -(int64_t)set_bytes(s));
-    kap_free(set);
+    while (s->nspares > s->ngroups) {
+        kap_node_charge(n, -(int64_t)set_bytes(s));
+        kap_free(take_spare_set(s));
+    }
 }
 
 void join_set_pop(struct kap_node *n, struct state *s, struct group *g)
@@ -46,8 +52,10 @@ void join_set_pop(struct kap_node *n, struct state *s, struct group *g)
             kap_message_done(n, &set->v[i]);
         }
     s->buffered_bytes -= (int64_t)set_bytes(s);
-    join_set_free(n, s, g->spare);
-    g->spare = set;
+    set->next = s->spares;
+    s->spares = set;
+    if (++s->nspares > s->ngroups)
+        join_trim_spare_sets(n, s);
 }
 
 /* --- The sets of a group --- */
@@ -147,7 +155,7 @@ struct set *join_set_find(struct kap_node *n, struct state *s, struct group *g, 
             lacking = x;
     if (lacking)
         return lacking;
-    struct set *set = new_set(n, s, g);
+    struct set *set = new_set(n, s);
     s->buffered_bytes += (int64_t)set_bytes(s);
     set->time_ns = set->tick_ns = t_ns;
     set->first = s->nparents;

@@ -495,6 +495,16 @@ TEST(memory_comes_back)
     kap_runner_free(rig);
 }
 
+TEST(groups_that_wait_in_turn_use_the_same_memory)
+{
+    struct kap_runner *rig = script_rig(TWO "a|join(b).as('x', 'y')|log()");
+    script_write(rig, "a,g=1 v=1 1\nb,g=1 v=1 1\na,g=2 v=1 1\nb,g=2 v=1 1\n");
+    const int64_t in_turn = script_bytes(rig);
+    script_write(rig, "a,g=1 v=1 2\na,g=2 v=1 2\nb,g=1 v=1 2\nb,g=2 v=1 2\n");
+    assert_true(script_bytes(rig) > in_turn);
+    kap_runner_free(rig);
+}
+
 TEST(bad_properties_are_refused)
 {
     assert_refused(TWO "a|join(b)", "a call to join.as() is required to specify the output stream prefixes.");
