@@ -260,6 +260,13 @@ void *kap_small_calloc(size_t size)
     return memset(kap_small_alloc(size), 0, size);
 }
 
+void *kap_small_realloc(void *p, size_t old_size, size_t size)
+{
+    void *moved = memcpy(kap_small_alloc(size), p, KAP_MIN(old_size, size));
+    kap_small_free(p);
+    return moved;
+}
+
 void kap_small_free(void *p)
 {
     if (has_own_pages)

@@ -14,7 +14,9 @@
 /* Allocate memory that is aligned to 8 bytes. Only kap_small_calloc() zeroes it. */
 void *kap_small_alloc(size_t size) __attribute__((malloc, returns_nonnull, alloc_size(1)));
 void *kap_small_calloc(size_t size) __attribute__((malloc, returns_nonnull, alloc_size(1)));
-void kap_small_free(void *p); /* Frees memory from the two functions above, and no other. Accepts NULL. */
+/* Moves an object of `old_size` bytes into one of `size` bytes, and returns that. */
+void *kap_small_realloc(void *p, size_t old_size, size_t size) __attribute__((returns_nonnull, alloc_size(3)));
+void kap_small_free(void *p); /* Frees memory from the functions above, and no other. Accepts NULL. */
 
 /* Like kap_small_alloc() and kap_small_free(), but these also use the allocator's pages in sanitizer builds. The
  * ordinary functions use malloc() there, so that use after free is detected. These two are exported for tests. */

@@ -2,6 +2,7 @@
 #include "stream/runtime/point_counts.h"
 
 #include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
 #include "stream/runtime/util.h"
 
 #include <assert.h>
@@ -21,7 +22,7 @@ size_t kap_point_counts_get_bytes(const struct kap_point_counts *c)
 
 struct kap_point_counts *kap_point_counts_new(size_t entries, int64_t last_ns, int64_t newest_ns)
 {
-    struct kap_point_counts *c = kap_calloc(1, sizeof *c + choose_capacity(entries) * sizeof *c->v);
+    struct kap_point_counts *c = kap_small_calloc(sizeof *c + choose_capacity(entries) * sizeof *c->v);
     c->cap = choose_capacity(entries);
     c->total = entries;
     c->last_ns = last_ns;
@@ -39,8 +40,9 @@ struct kap_point_counts *kap_point_counts_push(struct kap_point_counts *c, int64
         memmove(c->v, c->v + c->from, c->to * sizeof *c->v);
         c->from = 0;
         if (c->cap != choose_capacity(c->to)) {
+            const size_t old_bytes = kap_point_counts_get_bytes(c);
             c->cap = choose_capacity(c->to);
-            c = kap_realloc(c, kap_point_counts_get_bytes(c));
+            c = kap_small_realloc(c, old_bytes, kap_point_counts_get_bytes(c));
         }
     }
     c->v[c->to++] = 0;

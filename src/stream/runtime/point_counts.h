@@ -1,7 +1,7 @@
 /* Counts the points for which each entry of a window's ring stands, once the window has folded several points into one
  * entry (window_fold.h). The counts form a queue in the order of the entries.
  *
- * Ownership: the ring owns the struct, and frees it with kap_free(). Threads: one at a time. */
+ * Ownership: the ring owns the struct, and frees it with kap_small_free(). Threads: one at a time. */
 #ifndef KAP_STREAM_RUNTIME_POINT_COUNTS_H
 #define KAP_STREAM_RUNTIME_POINT_COUNTS_H
 

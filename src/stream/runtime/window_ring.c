@@ -41,6 +41,8 @@ struct column {
     enum kap_type type : 8;
     /* The length of `v` in the first column of a chunk. In other columns that is CHUNK. */
     uint8_t slots;
+    /* In the first column of a chunk: the size of each element of extra.times, or 0 if there is no such array. */
+    uint8_t time_bytes;
     union kap_ring_cell v[];
 };
 
@@ -48,8 +50,9 @@ enum { COLUMN_BYTES = sizeof(struct column) + CHUNK * sizeof(union kap_ring_cell
 
 /* The parts of a chunk that most chunks do not need, and that are therefore allocated separately. */
 struct extra {
-    /* The time of each point, or NULL while the points are evenly spaced. It has as many slots as the first column. */
-    int64_t *time_ns;
+    /* The time of each point, or NULL while the points are evenly spaced. It has as many slots as the first column.
+     * These are int16_t with the seconds since the chunk's `first_ns` while that is exact, and then int64_t. */
+    void *times;
     /* The tag set that all points share. Is NULL if no tags are stored, or if `point_tags` has them. */
     const struct kap_tags *tags;
     /* The tag set of each point, or NULL while all points share one. */
@@ -82,9 +85,11 @@ static uint32_t count_used_slots(const struct kap_ring *r, const struct kap_ring
 /* Returns the time of point `i` of the chunk. */
 static int64_t chunk_time(const struct kap_ring_chunk *c, uint32_t i)
 {
-    if (c->extra && c->extra->time_ns)
-        return c->extra->time_ns[i];
-    return (int64_t)((uint64_t)c->first_ns + i * (uint64_t)c->step_ns);
+    if (!c->column.time_bytes)
+        return (int64_t)((uint64_t)c->first_ns + i * (uint64_t)c->step_ns);
+    if (c->column.time_bytes == sizeof(int16_t))
+        return (int64_t)((uint64_t)c->first_ns + (uint64_t)(((const int16_t *)c->extra->times)[i] * KAP_S));
+    return ((const int64_t *)c->extra->times)[i];
 }
 
 /* Appends an empty chunk to the ring, and returns it. */
@@ -111,8 +116,6 @@ static void extra_free(struct kap_ring *r, struct extra *x, uint32_t n)
     if (!x)
         return;
     r->bytes -= sizeof *x + x->text_cap;
-    if (x->time_ns)
-        r->bytes -= CHUNK * sizeof *x->time_ns;
     if (x->point_tags) {
         r->bytes -= CHUNK * sizeof(void *);
         for (uint32_t i = 0; i < n; i++)
@@ -120,13 +123,23 @@ static void extra_free(struct kap_ring *r, struct extra *x, uint32_t n)
     }
     kap_free((void *)x->point_tags);
     kap_tags_unref(x->tags);
-    kap_free(x->time_ns);
     kap_free(x->text);
     kap_small_free(x);
 }
 
+/* Frees the chunk's array of times, if it has one. */
+static void drop_times(struct kap_ring *r, struct kap_ring_chunk *c)
+{
+    if (!c->column.time_bytes)
+        return;
+    r->bytes -= (size_t)CHUNK * c->column.time_bytes;
+    kap_small_free(KAP_STEAL(c->extra->times));
+    c->column.time_bytes = 0;
+}
+
 static void chunk_free(struct kap_ring *r, struct kap_ring_chunk *c, uint32_t n)
 {
+    drop_times(r, c);
     extra_free(r, c->extra, n);
     for (struct column *col = c->column.next, *next; col; col = next) {
         next = col->next;
@@ -236,6 +249,43 @@ static void put_tags(struct kap_ring *r, struct extra *x, const struct kap_tags 
     x->point_tags[r->last_n] = kap_tags_ref(tags);
 }
 
+/* Stores the times of the chunk's points `from` to `to` - 1 in `ret`. */
+static void read_times(const struct kap_ring_chunk *c, uint32_t from, uint32_t to, int64_t *ret)
+{
+    for (uint32_t i = from; i < to; i++)
+        ret[i - from] = chunk_time(c, i);
+}
+
+/* Stores a time in the chunk's array. Returns false if the elements are too small for it. */
+static inline bool store_time(struct kap_ring_chunk *c, uint32_t i, int64_t t_ns)
+{
+    if (c->column.time_bytes == sizeof(int64_t)) {
+        ((int64_t *)c->extra->times)[i] = t_ns;
+        return true;
+    }
+    const int64_t offset_ns = (int64_t)((uint64_t)t_ns - (uint64_t)c->first_ns);
+    const int16_t offset_s = (int16_t)(offset_ns / KAP_S);
+    ((int16_t *)c->extra->times)[i] = offset_s;
+    return offset_s * KAP_S == offset_ns;
+}
+
+/* Gives the last chunk an array for its times and for `t_ns` after them, with the smallest elements that suffice. */
+static __attribute__((noinline)) void widen_times(struct kap_ring *r, struct kap_ring_chunk *c, int64_t t_ns)
+{
+    int64_t times_ns[CHUNK];
+    read_times(c, 0, r->last_n, times_ns);
+    times_ns[r->last_n] = t_ns;
+    for (uint32_t stored = 0; stored <= r->last_n;) {
+        const uint8_t time_bytes = c->column.time_bytes ? sizeof(int64_t) : sizeof(int16_t);
+        drop_times(r, c);
+        get_or_add_extra(r, c)->times = kap_small_alloc((size_t)c->column.slots * time_bytes);
+        c->column.time_bytes = time_bytes;
+        r->bytes += (size_t)CHUNK * time_bytes;
+        for (stored = 0; stored <= r->last_n && store_time(c, stored, times_ns[stored]);)
+            stored++;
+    }
+}
+
 /* Stores the time of the point that is being appended. The chunk switches to an array of times when the points are no
  * longer evenly spaced. */
 static void put_time(struct kap_ring *r, struct kap_ring_chunk *c, int64_t t_ns)
@@ -245,32 +295,24 @@ static void put_time(struct kap_ring *r, struct kap_ring_chunk *c, int64_t t_ns)
         c->first_ns = t_ns;
     else if (n == 1)
         c->step_ns = (int64_t)((uint64_t)t_ns - (uint64_t)c->first_ns);
-    if (chunk_time(c, n) == t_ns && !(c->extra && c->extra->time_ns))
-        return;
-    struct extra *x = get_or_add_extra(r, c);
-    if (!x->time_ns) {
-        int64_t *time_ns = KAP_ARRAY(int64_t, c->column.slots);
-        r->bytes += CHUNK * sizeof *time_ns;
-        for (uint32_t i = 0; i < n; i++)
-            time_ns[i] = chunk_time(c, i);
-        x->time_ns = time_ns;
-    }
-    x->time_ns[n] = t_ns;
+    if (c->column.time_bytes ? !store_time(c, n, t_ns) : chunk_time(c, n) != t_ns)
+        widen_times(r, c, t_ns);
 }
 
 /* Moves the times of the `n` remaining points of the ring's only chunk to its front. An array of times is freed if they
  * are evenly spaced now, as after the first interval of a folded ring, which usually begins late. */
 static void compact_times(struct kap_ring *r, struct kap_ring_chunk *c, uint32_t n)
 {
-    KAP_AUTO_FREE int64_t *time_ns = c->extra ? KAP_STEAL(c->extra->time_ns) : NULL;
-    if (!time_ns) {
+    if (!c->column.time_bytes) {
         c->first_ns = chunk_time(c, r->skip);
         return;
     }
-    r->bytes -= CHUNK * sizeof *time_ns;
+    int64_t times_ns[CHUNK];
+    read_times(c, r->skip, r->skip + n, times_ns);
+    drop_times(r, c);
     for (r->last_n = 0; r->last_n < n; r->last_n++)
-        put_time(r, c, time_ns[r->skip + r->last_n]);
-    if (!c->extra->time_ns && !c->extra->tags)
+        put_time(r, c, times_ns[r->last_n]);
+    if (!c->column.time_bytes && !c->extra->tags)
         extra_free(r, KAP_STEAL(c->extra), 0);
 }
 
@@ -300,9 +342,10 @@ static void grow_last_chunk(struct kap_ring *r)
         link = &(*link)->next;
     r->last = *link = kap_realloc(r->last, count_chunk_bytes(r->last_n + GROWTH_SLOTS));
     r->last->column.slots += GROWTH_SLOTS;
-    struct extra *x = r->last->extra;
-    if (x && x->time_ns)
-        x->time_ns = kap_realloc(x->time_ns, r->last->column.slots * sizeof *x->time_ns);
+    const size_t time_bytes = r->last->column.time_bytes;
+    if (time_bytes)
+        r->last->extra->times = kap_small_realloc(r->last->extra->times, r->last_n * time_bytes,
+                                                  r->last->column.slots * time_bytes);
 }
 
 /* Returns the chunk for the next point. If the last chunk is full, it is compacted, grows, or gets a successor. */
@@ -482,7 +525,7 @@ void kap_ring_pop(struct kap_ring *r, size_t n)
         kap_point_counts_pop(r->counts, n);
     } else if (r->counts) {
         r->bytes -= kap_point_counts_get_bytes(r->counts);
-        kap_free(KAP_STEAL(r->counts));
+        kap_small_free(KAP_STEAL(r->counts));
     }
     while (n && r->first) {
         struct kap_ring_chunk *c = r->first;
@@ -652,13 +695,16 @@ enum { TAGS_NONE, TAGS_SHARED, TAGS_EACH };
  * times. */
 static void save_times(const struct kap_ring_chunk *c, uint32_t from, uint32_t to, struct kap_snap *w)
 {
-    const bool each = c->extra && c->extra->time_ns;
+    const bool each = c->column.time_bytes != 0;
     kap_snap_byte(w, each);
     kap_snap_i64(w, chunk_time(c, from));
-    if (!each)
+    if (!each) {
         kap_snap_i64(w, c->step_ns);
-    else
-        kap_snap_words(w, c->extra->time_ns + from + 1, to - from - 1);
+        return;
+    }
+    int64_t times_ns[CHUNK];
+    read_times(c, from + 1, to, times_ns);
+    kap_snap_words(w, times_ns, to - from - 1);
 }
 
 static void save_tags(const struct kap_ring_chunk *c, uint32_t from, uint32_t to, struct kap_snap *w)

@@ -5,9 +5,9 @@
  * field that changes its type gets another column. The columns are divided into a linked list of *chunks* with a fixed
  * number of points, so a long queue wastes at most two partly filled chunks.
  *
- * A number takes 8 bytes. A time takes 8 bytes too, or nothing if the chunk's points are evenly spaced. Tags take
- * nothing per point while the whole chunk has one tag set. Strings are stored in a buffer of the chunk. A chunk's
- * header and first column are one allocation of up to 312 bytes.
+ * A number takes 8 bytes. A time takes nothing if the chunk's points are evenly spaced, 2 bytes if they are whole
+ * seconds apart, and otherwise 8. Tags take nothing per point while the whole chunk has one tag set. Strings are stored
+ * in a buffer of the chunk. A chunk's header and first column are one allocation of up to 312 bytes.
  *
  * In a folded ring (window_fold.h), each of these points is an *entry* that may stand for several.
  *

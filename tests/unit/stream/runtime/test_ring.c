@@ -219,6 +219,48 @@ TEST(one_number_at_equal_distances_takes_ten_bytes)
     model_done(&m);
 }
 
+/* Returns the bytes of a ring whose points are one or two units apart, and checks it while it slides. After the point
+ * with the index `jump_at`, the time also advances by `jump_ns`. */
+static size_t slide_with_uneven_times(int64_t unit_ns, int jump_at, int64_t jump_ns, size_t length,
+                                      const struct kap_columns *keep)
+{
+    struct model m;
+    struct kap_ring r = { 0 };
+    const struct kap_field f = { kap_sym_c("v"), kap_value_f(1) };
+    model_init(&m);
+    struct kap_point p = { .time_ns = 7, .tags = kap_tags_empty, .group = m.group, .fields = &f, .nfields = 1 };
+    for (int i = 0; i < 3 * KAP_RING_CHUNK; i++) {
+        kap_ring_push(&r, &p, keep);
+        m.v[m.n++] = kap_point_copy(&p);
+        if (m.n > length) {
+            kap_ring_pop(&r, 1);
+            model_pop(&m, 1);
+        }
+        assert_same(&m, &r);
+        p.time_ns += (1 + i % 2) * unit_ns + (i == jump_at ? jump_ns : 0);
+    }
+    const size_t bytes = r.bytes;
+    through_a_snapshot(&r);
+    assert_same(&m, &r);
+    kap_ring_done(&r);
+    model_done(&m);
+    return bytes;
+}
+
+TEST(uneven_times_take_two_bytes_while_they_are_whole_seconds_apart)
+{
+    const struct kap_columns keep = { .all = true };
+    const size_t points = (size_t)3 * KAP_RING_CHUNK;
+    assert_int_equal(slide_with_uneven_times(KAP_MS, 0, 0, points, &keep) -
+                         slide_with_uneven_times(KAP_S, 0, 0, points, &keep),
+                     6 * points);
+    const int64_t jumps_ns[] = { 1, -KAP_MINUTE, 32760 * KAP_S, -32770 * KAP_S, 65536 * KAP_S };
+    for (size_t i = 0; i < KAP_COUNT(jumps_ns); i++)
+        for (int at = 0; at < 40; at++)
+            (void)slide_with_uneven_times(KAP_S, at, jumps_ns[i], at % 2 ? 5 : 50,
+                                          &(struct kap_columns){ .all = true, .fold = KAP_FOLD_MAX });
+}
+
 /* Replaces the ring with one that is loaded from its snapshot. A copy of that with a changed byte must be refused, or
  * be readable. */
 static void reload_packed(struct kap_ring *ring, const struct kap_columns *keep, const struct model *m,
