@@ -417,6 +417,12 @@ TEST(a_merge_of_three_sides_keeps_what_each_has_sent)
     play_seed(120003038, (struct site_options){ 0 });
 }
 
+/* The other side has replaced the acknowledged incident, and the merge drops its acknowledgement of the new one. */
+TEST(an_old_acknowledgement_does_not_stand_for_that_of_a_new_incident)
+{
+    play_seed(121030628, (struct site_options){ 0 });
+}
+
 /* A member that is left alone is killed just after it has sent the page. */
 TEST(an_accepted_alert_survives_the_kill_of_the_last_member)
 {

@@ -78,7 +78,8 @@ static uint32_t get_handler_version(const struct kap_handler *h)
     return h ? h->version ^ kap_service_get_version(h->type) : 0;
 }
 
-/* It is final unless the handler or its service has been changed since the request, or a user has asked for a retry. */
+/* It is final unless the handler or its service has been changed since the request, or the service has a later retry
+ * time. */
 bool kap_due_is_refusal_final(const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     return r->result == KAP_RESULT_REFUSED &&

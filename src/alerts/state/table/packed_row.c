@@ -288,13 +288,14 @@ void kap_topics_load_event(struct kap_topics *ts, struct kap_str topic, struct k
 /* --- Merging --- */
 
 /* Marks the acknowledgements that only the other side has queued as unknown, because the merge drops them if they are
- * still pending. `ours` may be NULL. */
+ * still pending. Our acknowledgement of an earlier page does not count. `ours` may be NULL. */
 static void doubt_their_acknowledgements(const struct kap_active_alert *ours, struct kap_active_alert *theirs)
 {
     for (size_t i = 0; theirs && i < theirs->nflog_count; i++) {
         struct kap_nflog_entry *r = &theirs->nflog[i];
         const struct kap_nflog_entry *own = ours ? kap_nflog_find(ours, r->handler, r->destination.address) : NULL;
-        if (r->incident == KAP_INCIDENT_ACKNOWLEDGED && !(own && own->incident == KAP_INCIDENT_ACKNOWLEDGED))
+        const bool is_ours_too = own && own->incident == KAP_INCIDENT_ACKNOWLEDGED && own->queued_ns >= r->queued_ns;
+        if (r->incident == KAP_INCIDENT_ACKNOWLEDGED && !is_ours_too)
             kap_nflog_doubt_acknowledgement(r);
     }
 }
