@@ -124,9 +124,11 @@ class Commands(InFolder):
         return json.loads(done.stdout)['rules'][0]['events']
 
     def test_a_backtest_keeps_the_level_unless_the_script_says_otherwise(self):
-        self.assertEqual(self.count_events(points=POINTS), 1)
+        points = 'http code=200i 1797999999000000000\n' + POINTS
+        self.assertEqual(self.count_events(points=points), 1)
+        self.assertEqual(self.count_events(points=POINTS), 2)  # A field that was never OK may exist only during failures.
         self.save('site/tasks/url.tick', RULE + '.keepLevelOnError(FALSE)')
-        self.assertEqual(self.count_events(points=POINTS), 4)
+        self.assertEqual(self.count_events(points=points), 4)
 
     def test_a_backtest_uses_the_site_or_the_named_file(self):
         self.assertEqual(self.count_events(), 2)
