@@ -277,7 +277,9 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
         rq->start_mono = KAP_MIN(rq->start_mono, now_ns - waited_ns);
     if (is_admitted)
         return;
-    if (is_hopeless) {
+    /* A write whose client has given up would be refused after its wait anyway, and would then go uncounted. */
+    if (is_hopeless ||
+        (is_strict && waited_ns >= KAP_CONNECTION_PATIENCE_NS && kap_connection_has_given_up(rq->connection))) {
         refuse_for_lack_of_time(rq, now_ns);
         return;
     }
