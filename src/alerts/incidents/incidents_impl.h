@@ -81,7 +81,7 @@ struct episode {
     char *ack_memory, *location_memory, *title_memory;
     /* The traits of the host, of the task on that host, and of the task. NULL until the episode is grouped. */
     struct trait *host, *task_host, *task;
-    /* Its elements in the lists of `host`, of `task`, and of its incident's location. */
+    /* The episode's elements in the lists of `host`, of `task`, and of its incident's location. */
     struct trait_use host_use, task_use, location_use;
     /* The traits of each location in `info`. */
     struct {

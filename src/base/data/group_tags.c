@@ -8,7 +8,7 @@
 
 #include <assert.h>
 
-/* What follows an interned set in its allocation. */
+/* The data that follow an interned tag set in its allocation. */
 struct trailer {
     /* The number of groups that use the set. `lock` protects it. */
     uint32_t groups;

@@ -278,7 +278,7 @@ struct kap_branch_list {
 
 /* The targets of one series. There may be millions of routes, so a route has only the groups. */
 struct kap_series_route {
-    /* It is NULL until the route is built. */
+    /* The branches that read the series, or NULL until the route is built. */
     struct kap_branch_list *branches;
     union {
         struct kap_group *group;   /* The group in the only branch. */

@@ -78,8 +78,8 @@ static uint32_t get_handler_version(const struct kap_handler *h)
     return h ? h->version ^ kap_service_get_version(h->type) : 0;
 }
 
-/* It is final unless the handler or its service has been changed since the request, or the service has a later retry
- * time. */
+/* A refusal is final unless the handler or its service has been changed since the request, or the service has a later
+ * retry time. */
 bool kap_due_is_refusal_final(const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     return r->result == KAP_RESULT_REFUSED &&
@@ -257,8 +257,8 @@ static bool is_repetition(const struct kap_active_alert *o, const struct kap_nfl
 }
 
 /* A first notification keeps the event's Idempotency-Key, which is the same on both sides of a partition. A repetition
- * needs one of its own. So its `nth`, which tells otherwise equal events apart, comes from the clock, and stays below
- * the value that marks acknowledgements. The tag is a hash by which the result finds its request. */
+ * needs another key, so its `nth` comes from the clock. That number distinguishes otherwise equal events, and must stay
+ * below the value that marks acknowledgements. The tag is a hash by which the result finds its request. */
 void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, struct kap_event *event)
 {
     KAP_AUTO_BUF struct kap_buf former = { 0 };

@@ -118,7 +118,7 @@ struct kap_state *kap_state_replace(struct kap_topics *ts, struct kap_topic *t, 
     st->updated_s = (uint32_t)(now_ns / KAP_S);
     if (!fits_in_place)
         kap_state_put(t, st);
-    /* Compaction visits all states, but leaves open alerts as they are. It may make room for them, though. */
+    /* Compaction changes only OK states, so an open alert starts it only while memory is short. */
     if (st->is_fresh || kap_problem_is_open(KAP_PROBLEM_MEMORY_LOW, KAP_STR("")))
         kap_compaction_schedule(ts);
     return st;
