@@ -17,6 +17,9 @@
 enum {
     /* A group with this many similar gaps in a row reports regularly, whatever it did before. */
     REGULAR_STREAK = 10,
+    /* The size of the index of a node in a record. */
+    SOURCE_BITS = 22,
+    SOURCE_MASK = (1 << SOURCE_BITS) - 1,
 };
 
 /* The tracker's state for one group. */
@@ -29,12 +32,10 @@ struct record {
     int64_t seen_ns;
     /* The time of the first point, or of the return with which the group became a successor. */
     int64_t first_ns;
-    /* References to the other groups of pending successions, or NULL. */
-    struct kap_group *predecessor, *successor;
     /* The key in `by_identity`, or 0 if the record is not there. */
     uint32_t identity;
     /* The index of the node that first emitted the group. It is 0 while the record is being created or `is_former`. */
-    uint32_t source : 23;
+    uint32_t source : SOURCE_BITS;
     /* The number of similar gaps in a row, up to REGULAR_STREAK. */
     uint32_t streak : 4;
     bool is_silent : 1;
@@ -47,6 +48,13 @@ struct record {
     bool is_after_long_wait : 1;
     /* The succession with which the group began is confirmed. */
     bool is_confirmed : 1;
+    /* The tracker's `links` have an entry for the group. */
+    bool has_links : 1;
+};
+
+/* References to the other groups of a group's pending successions, or NULL. Few groups have any. */
+struct links {
+    struct kap_group *predecessor, *successor;
 };
 
 /* References to groups of a task. */
@@ -94,6 +102,8 @@ struct tracker {
     bool has_rare_data;
     /* The records by a hash of their source and of the event IDs that their tags give. */
     struct kap_table by_identity;
+    /* The struct links of the records that have some, by the index of their group. The map may be NULL. */
+    struct kap_map *links;
     /* When this instance of the task started, by the task's clock. */
     int64_t opened_ns;
     struct due_groups due;
@@ -193,6 +203,10 @@ int64_t kap_tracker_check_silence(struct kap_node *n, struct kap_group *g, int64
 int64_t kap_tracker_get_retention(const struct kap_node *n, const struct kap_group *g);
 
 /* --- group_succession.c --- */
+/* Returns the record's links, which it still owns. */
+struct links kap_succession_get_links(const struct kap_node *n, const struct record *r);
+/* Replaces the record's links. It neither takes nor releases a reference. */
+void kap_succession_put_links(struct kap_node *n, struct record *r, struct links links);
 /* These two add a record to the candidates for successions, and remove it from them and from its successions. */
 void kap_succession_add(struct kap_node *n, struct record *r);
 void kap_succession_remove(struct kap_node *n, struct record *r);

@@ -61,28 +61,65 @@ void kap_succession_add(struct kap_node *n, struct record *r)
 
 /* --- Links between predecessors and successors --- */
 
-/* Sets `link`, which is the predecessor or the successor of `r`, to the group of `to` or to NULL. */
-static void set_link(struct kap_node *n, const struct record *r, struct kap_group **link, const struct record *to)
+static struct kap_str make_link_key(const struct record *r)
 {
+    return kap_strn((const char *)&get_group(r)->index, sizeof get_group(r)->index);
+}
+
+struct links kap_succession_get_links(const struct kap_node *n, const struct record *r)
+{
+    const struct tracker *t = n->state;
+    return r->has_links ? *(const struct links *)kap_map_get(t->links, make_link_key(r)) : (struct links){ 0 };
+}
+
+void kap_succession_put_links(struct kap_node *n, struct record *r, struct links links)
+{
+    struct tracker *t = n->state;
+    if (r->has_links)
+        kap_free(kap_map_del(t->links, make_link_key(r)));
+    r->has_links = links.predecessor || links.successor;
+    if (!r->has_links)
+        return;
+    if (!t->links)
+        t->links = kap_map_new();
+    (void)kap_map_put(t->links, make_link_key(r), memcpy(KAP_NEW(struct links), &links, sizeof links));
+}
+
+/* These two return the record of the other group of a pending succession, or NULL. */
+static struct record *find_predecessor(const struct kap_node *n, const struct record *r)
+{
+    return find_record(n, kap_succession_get_links(n, r).predecessor);
+}
+
+static struct record *find_successor(const struct kap_node *n, const struct record *r)
+{
+    return find_record(n, kap_succession_get_links(n, r).successor);
+}
+
+/* Sets the successor or else the predecessor of `r` to the group of `to`, or to NULL. */
+static void set_link(struct kap_node *n, struct record *r, bool is_successor, const struct record *to)
+{
+    struct links links = kap_succession_get_links(n, r);
+    struct kap_group **link = is_successor ? &links.successor : &links.predecessor;
     kap_node_prepare_change(n, get_group(r));
-    if (*link)
-        kap_group_unref(kap_node_groups(n), *link);
+    kap_group_unref(kap_node_groups(n), *link);
     *link = to && to != r ? kap_group_ref(get_group(to)) : NULL;
+    kap_succession_put_links(n, r, links);
 }
 
 /* Makes `successor` the successor of `former`. If one of them is NULL, it only clears the other's link. */
 static void link_records(struct kap_node *n, struct record *former, struct record *successor)
 {
     if (former)
-        set_link(n, former, &former->successor, successor);
+        set_link(n, former, true, successor);
     if (successor)
-        set_link(n, successor, &successor->predecessor, former);
+        set_link(n, successor, false, former);
 }
 
 void kap_succession_remove(struct kap_node *n, struct record *r)
 {
     struct tracker *t = n->state;
-    link_records(n, find_record(n, r->predecessor), find_record(n, r->successor));
+    link_records(n, find_predecessor(n, r), find_successor(n, r));
     link_records(n, r, NULL);
     link_records(n, NULL, r);
     if (r->identity)
@@ -92,7 +129,7 @@ void kap_succession_remove(struct kap_node *n, struct record *r)
 struct kap_group *kap_succession_get_predecessor(const struct kap_instance *s, const struct kap_group *g)
 {
     const struct record *r = find_record(s->tracker, g);
-    return r ? r->predecessor : NULL;
+    return r ? kap_succession_get_links(s->tracker, r).predecessor : NULL;
 }
 
 /* Calls kap_node_run.settle_succession of all alert nodes. */
@@ -114,7 +151,7 @@ static void cancel_succession(struct kap_node *n, struct record *former, struct 
 void kap_succession_cancel_if_alive(struct kap_node *n, struct record *r, int64_t time_ns)
 {
     const struct tracker *t = n->state;
-    struct record *successor = find_record(n, r->successor);
+    struct record *successor = find_successor(n, r);
     if (!successor || time_ns > successor->first_ns + t->overlap_ns)
         cancel_succession(n, r, successor);
 }
@@ -199,8 +236,8 @@ void kap_succession_propose(struct kap_node *n, struct record *r, int64_t time_n
     for (size_t i = 0; i < all.n; i++) {
         struct record *other = all.v[i];
         const bool is_newer = r->last_ns == time_ns || other->last_ns > r->last_ns;
-        if (other == r || other->successor || !is_newer || !has_reported_until(n, other, time_ns) ||
-            !may_be_same_series(n->state, &all, other, r))
+        if (other == r || kap_succession_get_links(n, other).successor || !is_newer ||
+            !has_reported_until(n, other, time_ns) || !may_be_same_series(n->state, &all, other, r))
             continue;
         if (former) /* With two candidates, either guess could hide a failure. */
             return;
@@ -265,7 +302,7 @@ static bool is_watched_alike(const struct kap_node *watcher, const struct record
 bool kap_succession_has_moved_watch(const struct kap_node *watcher, const struct kap_group *g)
 {
     const struct record *r = find_record(watcher->instance->tracker, g);
-    const struct record *successor = r ? find_record(watcher->instance->tracker, r->successor) : NULL;
+    const struct record *successor = r ? find_successor(watcher->instance->tracker, r) : NULL;
     return successor && is_watched_alike(watcher, r, successor);
 }
 
@@ -309,7 +346,7 @@ static bool has_left_query_early(const struct kap_instance *s, const struct reco
 void kap_succession_advance(struct kap_node *n, struct record *r)
 {
     struct kap_instance *s = n->instance;
-    struct record *former = find_record(n, r->predecessor);
+    struct record *former = find_predecessor(n, r);
     struct siblings all;
     find_siblings(n->state, r->identity, &all);
     if (!former || former == r || !may_be_same_series(n->state, &all, former, r) ||
@@ -341,8 +378,8 @@ void kap_succession_expire(struct kap_node *n, struct record *r, int64_t now_ns)
     const int64_t patience_ns = MISSED_REPORTS * r->gap_ns + JITTER_NS;
     if (r->is_confirmed && r->last_ns - r->first_ns > 2 * get_fill_time(s, r) + t->overlap_ns + patience_ns) {
         /* The successor does not reach some node. If it fails there later, that is a new problem. */
-        (void)move_watches(s, r->predecessor);
-        cancel_succession(n, find_record(n, r->predecessor), r);
+        (void)move_watches(s, kap_succession_get_links(n, r).predecessor);
+        cancel_succession(n, find_predecessor(n, r), r);
     } else if (r->is_silent || now_ns - get_arrival(n, r) > patience_ns) {
         /* The link stays, because a watcher reports the silence of the successor under the same event ID. */
         settle_alerts(s, NULL, get_group(r));

@@ -8,6 +8,11 @@
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
+static bool has_predecessor(const struct kap_node *n, const struct record *r)
+{
+    return r && r->has_links && kap_succession_get_links(n, r).predecessor;
+}
+
 /* --- Silence --- */
 
 /* Returns for how long the group may pause according to its interval. `r` is NULL for a group that a node below the
@@ -88,11 +93,11 @@ int64_t kap_tracker_check_silence(struct kap_node *n, struct kap_group *g, int64
             const int64_t due_ns = alert->run->check_silence(alert, alert->state, g, arrival_ns, is_silent);
             next_ns = KAP_MIN(next_ns, due_ns);
         }
-    if (r && r->predecessor)
+    if (has_predecessor(n, r))
         kap_succession_expire(n, r, now_ns);
     if (is_silent) /* The checks become rarer, so that a task without data is mostly idle. */
         return now_ns + KAP_MIN(now_ns - arrival_ns, GAP_MAX_NS);
-    return KAP_MIN(next_ns, now_ns + (r && r->predecessor ? KAP_MINUTE : SILENCE_MIN_NS));
+    return KAP_MIN(next_ns, now_ns + (has_predecessor(n, r) ? KAP_MINUTE : SILENCE_MIN_NS));
 }
 
 /* --- Gaps --- */
@@ -199,7 +204,7 @@ static inline void note_time(const struct kap_node *n, struct record *r, int64_t
 static inline bool note_routine_point(struct kap_node *n, const struct kap_group *g, int64_t time_ns)
 {
     struct record *r = kap_node_find_state(n, g);
-    if (!r || r->predecessor || r->successor || r->is_silent || r->is_former)
+    if (!r || r->has_links || r->is_silent || r->is_former)
         return false;
     const int64_t gap_ns = time_ns - r->last_ns;
     const int64_t waited_ns = ((int64_t)n->instance->arrival_s - n->arrivals_s[g->index]) * KAP_S;
@@ -221,7 +226,7 @@ static void index_record(struct kap_node *n, struct record *r)
 static void note_first_point(struct kap_node *n, const struct kap_node *source, struct kap_group *g, int64_t time_ns)
 {
     struct record *r = kap_node_group_state(n, g);
-    r->source = source->gn->index & 0x7fffff;
+    r->source = source->gn->index & SOURCE_MASK;
     r->first_ns = r->last_ns = time_ns;
     index_record(n, r);
     kap_succession_propose(n, r, time_ns);
@@ -241,14 +246,14 @@ static void note_later_point(struct kap_node *n, struct record *r, int64_t time_
     if (r->is_silent)
         kap_lifecycle_check_group_in(s, get_group(r), 0);
     r->is_silent = false;
-    if (r->successor)
+    if (kap_succession_get_links(n, r).successor)
         kap_succession_cancel_if_alive(n, r, time_ns);
-    if (has_skipped && !r->predecessor && !r->successor)
+    if (has_skipped && !r->has_links)
         kap_succession_propose(n, r, time_ns);
     if (is_excused)
         r->last_ns = time_ns;
     note_time(n, r, time_ns, is_excused ? 0 : s->arrival_s * KAP_S - arrival_ns);
-    if (r->predecessor && !s->is_backfilling)
+    if (has_predecessor(n, r) && !s->is_backfilling)
         kap_succession_advance(n, r);
 }
 
@@ -264,7 +269,7 @@ void kap_tracker_note(struct kap_node *source, struct kap_group *g, int64_t time
     if (r && r->is_former) {
         kap_node_prepare_change(s->tracker, g);
         r->is_former = false;
-        r->source = source->gn->index & 0x7fffff;
+        r->source = source->gn->index & SOURCE_MASK;
         index_record(s->tracker, r);
     }
     if (r)
@@ -327,8 +332,9 @@ static void save_record(struct kap_node *n, void *state, void *gs, struct kap_gr
     kap_snap_byte(&w, (uint8_t)(r->streak | (r->is_silent ? IS_SILENT : 0) | (r->is_confirmed ? IS_CONFIRMED : 0) |
                                 (r->is_after_outage ? IS_AFTER_OUTAGE : 0) |
                                 (r->is_after_long_wait ? IS_AFTER_LONG_WAIT : 0)));
-    save_link(&w, r->predecessor);
-    save_link(&w, r->successor);
+    const struct links links = kap_succession_get_links(n, r);
+    save_link(&w, links.predecessor);
+    save_link(&w, links.successor);
 }
 
 /* Reads all of a record but its links. The result is former if its source is no longer in the script. */
@@ -343,7 +349,7 @@ static void read_record(const struct kap_instance *s, struct kap_snap *in, struc
     }
     for (size_t i = 0; i < s->n && !r->source; i++)
         if (s->nodes[i].is_tracked && s->nodes[i].gn->lineage == lineage)
-            r->source = i & 0x7fffff;
+            r->source = i & SOURCE_MASK;
     r->first_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS);
     r->last_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS);
     (void)kap_snap_get_i64(in);
@@ -365,7 +371,7 @@ static void read_record(const struct kap_instance *s, struct kap_snap *in, struc
 static enum kap_status load_record(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
                                    struct kap_error *err)
 {
-    struct record *r = gs, saved = { 0 };
+    struct record *r = gs, saved = { .has_links = r->has_links };
     struct kap_snap in;
     const enum kap_status status = kap_snap_reader(&in, data, OUTER_VERSION, err);
     if (status == KAP_OK)
@@ -383,8 +389,10 @@ static enum kap_status load_record(struct kap_node *n, void *state, void *gs, st
         *r = saved;
         index_record(n, r);
     }
-    load_link(n, &in, &r->predecessor);
-    load_link(n, &in, &r->successor);
+    struct links links = kap_succession_get_links(n, r);
+    load_link(n, &in, &links.predecessor);
+    load_link(n, &in, &links.successor);
+    kap_succession_put_links(n, r, links);
     return kap_snap_end(&in, err);
 }
 
@@ -400,6 +408,7 @@ static void close_tracker(struct kap_node *n, void *state)
     struct tracker *t = state;
     kap_due_groups_done(&t->due);
     kap_free(t->failures);
+    kap_map_free(t->links); /* Closing the records has emptied it. */
     kap_table_done(&t->by_identity);
 }
 
