@@ -149,20 +149,26 @@ class HeaderSize(WithAgents):
         self.assertEqual(server.stats('httpd')['points_written_ok'], statuses.count(204))
         wait_for('the log names the key', lambda: 'max-header-size' in server.log.read_text())
 
-    def test_an_idle_connection_takes_at_most_20_kib(self):
+    def test_an_idle_connection_takes_at_most_20_kib_and_that_of_an_agent_4(self):
         server = self.start_server('', RELEASE)
 
-        def add_agents(count):
+        def write_from(agents):
             """Returns the resident bytes afterwards, without those of mapped files."""
-            for _ in range(count):
-                agent = self.connect(server)
+            for agent in agents:
                 agent.sendall(make_write('m v=1'))
-                self.assertEqual(read_status(agent), 204)
+            self.assertEqual({await_result(agent, make_write('m v=1')) for agent in agents}, {204})
             resident, shared = map(int, pathlib.Path(f'/proc/{server.process.pid}/statm').read_text().split()[1:3])
             return (resident - shared) * os.sysconf('SC_PAGE_SIZE')
 
-        before = add_agents(20)
-        self.assertLessEqual((add_agents(900) - before) / 900, 20 << 10)
+        agents, sizes = [], []
+        for _ in range(920):
+            agents.append(self.connect(server))
+            sizes.append(write_from(agents[-1:]))
+        self.assertLessEqual((sizes[-1] - sizes[19]) / 900, 20 << 10)
+        time.sleep(1)  # A client counts as an agent if it pauses between its requests.
+        for first in range(0, len(agents), 92):
+            after = write_from(agents[first:first + 92])
+        self.assertLessEqual((after - sizes[19]) / 900, 4 << 10)
 
 
 if __name__ == '__main__':

@@ -6,6 +6,7 @@
 #include "api/http/admission.h"
 #include "api/http/handshakes.h"
 #include "api/http/library_calls.h"
+#include "api/http/sparse_buffers.h"
 #include "base/memory/mem.h"
 #include "base/threads/thread.h"
 #include "base/threads/wakeups.h"
@@ -110,6 +111,12 @@ void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns
         /* Pauses end at multiples of the period by the wall clock, so that all threads and members wake together. */
         t->pause_until_ns = now_ns + PERIOD_NS - kap_clock_wall(&kap_clock_system) % PERIOD_NS;
     }
+}
+
+void kap_http_thread_prepare_clearing(const struct kap_client_pace *client)
+{
+    kap_sparse_buffers_set_releasing(current && !kap_admission_is_strict(current->admission) &&
+                                     kap_clock_mono(&kap_clock_system) - client->urgent_ns >= AGENT_IDLE_NS);
 }
 
 /* Adds the client's socket to the interactive ones, or removes it. The kernel may refuse the former. */

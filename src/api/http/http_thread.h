@@ -40,6 +40,9 @@ struct kap_client_pace {
  * After a long idle time a busy thread may pause for up to 160 ms to gather small writes, and a short one prevents such
  * pauses (http_thread.c). Call it on the connection thread. */
 void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns);
+/* Call this before the library clears the client's buffer (sparse_buffers.h). An agent's buffer then takes no memory
+ * until its next request, except during an overload, when processor time matters more. */
+void kap_http_thread_prepare_clearing(const struct kap_client_pace *client);
 /* Reports whether a client is interactive, which means that its latest request was not a write. Such a client never
  * waits for a pause, or behind the writes of an overload. Call it on the connection thread. */
 void kap_http_thread_classify_client(struct kap_client_pace *client, struct MHD_Connection *conn, bool is_interactive);

@@ -472,6 +472,8 @@ static void on_request_end(void *ctx, struct MHD_Connection *conn, void **con_cl
     rq->is_aborted = why != MHD_REQUEST_TERMINATED_COMPLETED_OK;
     kap_admission_end_request(rq);
     kap_connection_set_stage(rq->connection, KAP_CONNECTION_IDLE, NULL);
+    if (rq->connection)
+        kap_http_thread_prepare_clearing(kap_connection_get_pace(rq->connection));
     if (should_log(h, rq))
         kap_request_log(rq);
     kap_lock(&h->lock);
@@ -499,6 +501,8 @@ static enum MHD_Result send_response(struct kap_request *rq)
         rq->on_response(rq->response_ctx, rq);
     if (kap_connections_are_crowded(rq->server->connections))
         kap_reply_header(rq, "Connection", "close");
+    if (rq->connection)
+        kap_http_thread_prepare_clearing(kap_connection_get_pace(rq->connection));
     return kap_request_send_response(rq);
 }
 

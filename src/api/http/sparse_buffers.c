@@ -10,42 +10,42 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-enum {
-    /* Memory is checked in aligned blocks of this size, which divides every page size. */
-    BLOCK_BYTES = 4096,
-    /* One in this many large calls releases its pages. It is a prime, so that all connections get their turn. */
-    RELEASE_PERIOD = 127,
-};
+/* Memory is checked in aligned blocks of this size, which divides every page size. */
+enum { BLOCK_BYTES = 4096 };
 
-static uintptr_t round_down_to_page(uintptr_t address)
+static _Thread_local bool is_releasing;
+
+void kap_sparse_buffers_set_releasing(bool releases)
 {
-    return address - address % (uintptr_t)getpagesize();
+    is_releasing = releases;
 }
 
-/* Returns the pages that lie wholly within the range to the system. Their content is lost. */
-static void release_pages(const char *from, size_t n)
+/* Reading a page that was never written takes no memory, as the kernel maps one shared page of zeros there. */
+static void clear_used_blocks(char *block, const char *end)
 {
-    const uintptr_t begin = round_down_to_page((uintptr_t)from + (uintptr_t)getpagesize() - 1);
-    const uintptr_t end = round_down_to_page((uintptr_t)from + n);
-    if (begin < end)
-        (void)madvise((void *)begin, end - begin, MADV_DONTNEED);
-}
-
-void *kap_sparse_memset(void *to, int byte, size_t n)
-{
-    static _Thread_local unsigned large_calls;
-    if (byte != 0 || n < BLOCK_BYTES)
-        return memset(to, byte, n);
-    if (++large_calls % RELEASE_PERIOD == 0)
-        release_pages(to, n);
-    /* Reading a page that was never written takes no memory, as the kernel maps one shared page of zeros there. */
-    for (char *block = to, *const end = block + n; block < end;) {
+    while (block < end) {
         const size_t size = KAP_MIN((size_t)(end - block), BLOCK_BYTES - (uintptr_t)block % BLOCK_BYTES);
         static const char zeros[BLOCK_BYTES];
         if (memcmp(block, zeros, size) != 0)
             memset(block, 0, size);
         block += size;
     }
+}
+
+void *kap_sparse_memset(void *to, int byte, size_t n)
+{
+    if (byte != 0 || n < BLOCK_BYTES)
+        return memset(to, byte, n);
+    const uintptr_t page_bytes = (uintptr_t)getpagesize();
+    char *from = to, *const end = from + n;
+    const size_t head_bytes = -(uintptr_t)from % page_bytes, tail_bytes = (uintptr_t)end % page_bytes;
+    /* The pages that lie wholly within the range read as zeros once the system has them back. */
+    if (is_releasing && head_bytes + tail_bytes < n &&
+        madvise(from + head_bytes, n - head_bytes - tail_bytes, MADV_DONTNEED) == 0) {
+        clear_used_blocks(from, from + head_bytes);
+        from = end - tail_bytes;
+    }
+    clear_used_blocks(from, end);
     return to;
 }
 

@@ -508,6 +508,7 @@ TEST(sparse_clearing_has_the_result_of_memset)
         const int byte = round % 5 ? 0 : (int)(round % 256);
         for (size_t k = 1; k < 4; k++)
             got[round * k * 6007 % BYTES] = want[round * k * 6007 % BYTES] = 'x';
+        kap_sparse_buffers_set_releasing(round % 3 == 0);
         assert_ptr_equal(kap_sparse_memset(got + from, byte, n), got + from);
         memset(want + from, byte, n);
         assert_int_equal(memcmp(got, want, BYTES), 0);
