@@ -18,7 +18,8 @@
 
 /* --- Step 1: what a destination should have --- */
 
-/* Returns whether the handler's `match` accepts the source that keeps the row open, at any level. */
+/* Returns whether the handler's `match` accepts the worst open source, whose event is the row's *representative*. All
+ * levels are tried, because the source may change to one that the handler matches. */
 static bool matches_open_source(struct kap_reconcile *v, struct kap_handler *h)
 {
     struct kap_event open = kap_event_borrow(kap_reconcile_get_representative(v));
@@ -31,8 +32,8 @@ static bool matches_open_source(struct kap_reconcile *v, struct kap_handler *h)
     return false;
 }
 
-/* Incidents, people and groups always follow the row. A chat does so only after the recovery of one source, on which it
- * must not end while another one keeps the row open. */
+/* Incidents, people and groups always follow the row. A chat gets the latest event, unless that is the recovery of
+ * one source while another one that it matches is still open. */
 bool kap_due_follows_row(struct kap_reconcile *v, struct kap_handler *h)
 {
     if (!h || kap_handler_is_pinned(h) || h->type->escalates || kap_handler_has_groups(h))
@@ -56,7 +57,7 @@ static enum kap_level get_level_to_send(struct kap_reconcile *v, struct kap_hand
 }
 
 /* Returns the time after which the destination is sent this level again, or 0. An open alert has reminders. A recovery
- * is only repeated after a refusal, and within half of the time for which its row is kept. */
+ * is only repeated after a refusal. Its pause is limited, so that this happens before the ended row is deleted. */
 static int64_t get_reminder_pause(struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h,
                                   enum kap_level level)
 {
@@ -78,8 +79,7 @@ static uint32_t get_handler_version(const struct kap_handler *h)
     return h ? h->version ^ kap_service_get_version(h->type) : 0;
 }
 
-/* A refusal is final unless the handler or its service has been changed since the request, or the service has a later
- * retry time. */
+/* The retry time of a service is when it last got new settings. */
 bool kap_due_is_refusal_final(const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     return r->result == KAP_RESULT_REFUSED &&
@@ -105,33 +105,33 @@ bool kap_due_lacks(const struct kap_nflog_entry *r, const struct kap_handler *h,
 
 bool kap_due_is_candidate(const struct kap_topics *ts, const struct kap_handler *h, const struct kap_event *ev)
 {
-    return !h->disabled && !(h->type->escalates && ts->schedules.steps) && (h->type->internal || !ev->is_internal_only);
+    const bool uses_schedule = h->type->escalates && ts->schedules.steps;
+    return !h->disabled && !uses_schedule && (h->type->internal || !ev->is_internal_only);
 }
 
-/* The function changed() in the expression compares the event's level with `previous`. */
-bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_level previous)
+/* In the expression, changed() reads the event's `level_before`. Its `previous` differs by ignoring muted events. */
+bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_level level_before)
 {
     if (!h->match)
         return true;
     struct kap_event ev = kap_event_borrow(get_event_to_send(v, h));
-    ev.level_before = previous;
-    ev.previous = v->event ? ev.previous : previous;
+    ev.level_before = level_before;
+    ev.previous = v->event ? ev.previous : level_before;
     return kap_topic_matches_event(v->alert->topic, h, &ev);
 }
 
-/* Returns the level from which the destination sees the alert change, for changed() and for its message. A new event
- * changes it from that of the event before (`level_before`). But a handler that is not sent the recoveries of single
- * sources must see the last one as a change, from the row's previous level. Without an event, the level changes from
- * what the entry has handled, and a repetition looks like the first notification. */
+/* Returns the level from which the destination sees the alert change to `level`, for changed() and for its message. */
 static enum kap_level get_previous_level(const struct kap_reconcile *v, const struct kap_nflog_entry *r,
                                          const struct kap_handler *h, enum kap_level level)
 {
+    /* A new event follows the one before. But for a handler that is not sent the recoveries of single sources, the last
+     * recovery follows the level that the row had before it ended. */
     if (v->event && h)
         return v->alert->level != KAP_LEVEL_OK || kap_handler_gets_every_event(h) ? v->event->level_before
                                                                                   : v->alert->previous;
-    if (kap_nflog_get_handled_level(r) != level)
+    if (kap_nflog_get_handled_level(r) != level) /* The destination catches up. */
         return kap_nflog_get_handled_level(r);
-    return level == KAP_LEVEL_OK ? v->alert->previous : KAP_LEVEL_OK;
+    return level == KAP_LEVEL_OK ? v->alert->previous : KAP_LEVEL_OK; /* A repetition looks like the original. */
 }
 
 /* An open alert also waits while its task is stopped, or its handler is disabled. */
@@ -147,10 +147,12 @@ static bool is_excluded(struct kap_reconcile *v, const struct kap_nflog_entry *r
                         enum kap_level level)
 {
     const struct kap_event *ev = get_event_to_send(v, h);
-    if (!v->event && level == KAP_LEVEL_OK && !ev->recoverable && ev->task.n)
+    const bool has_no_recoveries = !ev->recoverable && ev->task.n; /* Only a task can have that property. */
+    if (!v->event && level == KAP_LEVEL_OK && has_no_recoveries)   /* due_events.c checks it for a new event. */
         return true;
     if (!h || kap_is_contact(h->id) || kap_due_matches(v, h, get_previous_level(v, r, h, level)))
         return false;
+    /* A skipped reminder sets `queued_ns` too, so only the tag shows that there was a request. */
     const bool was_sent = kap_nflog_may_be_open(r) || (r->tag && r->queued_ns >= v->alert->timestamps.began_ns);
     return !(level == KAP_LEVEL_OK && h->rules.end == KAP_END_ALWAYS && was_sent);
 }
@@ -169,9 +171,11 @@ enum kap_request kap_due_derive_request(struct kap_reconcile *v, const struct ka
         return KAP_REQUEST_WAIT;
     if (!kap_due_is_candidate(v->ts, h, get_event_to_send(v, h)))
         return KAP_REQUEST_SKIP;
-    /* After CRITICAL, a skipped WARNING and CRITICAL again, the destination still has the level. */
+    /* After CRITICAL, a skipped WARNING and CRITICAL again, the destination still has the level, unless a lost request
+     * may have changed that. A new event and a reminder have `sends_anyway`, so they are sent all the same. */
+    const bool is_certain = kap_nflog_is_pending(r) || kap_nflog_get_known_levels(r) == 1U << level;
     const bool has_level = !wanted.sends_anyway && r->is_skipped && !r->is_due_again && kap_nflog_is_open(r) &&
-                           kap_nflog_get_expected_level(r) == level;
+                           kap_nflog_get_expected_level(r) == level && is_certain;
     return has_level || is_excluded(v, r, h, level) ? KAP_REQUEST_SKIP : KAP_REQUEST_SEND;
 }
 
@@ -202,29 +206,44 @@ static struct kap_event *find_lacking_source(struct kap_reconcile *v, const stru
 
 /* A reminder waits while the alert's rule cannot be evaluated, and stays due, so that a short outage does not cost a
  * whole `repeat` time. */
+static bool is_reminder_due(struct kap_reconcile *v, const struct kap_nflog_entry *r, enum kap_level level,
+                            int64_t pause_ns)
+{
+    if (!pause_ns || !r->queued_ns || v->now_ns - r->queued_ns < pause_ns)
+        return false;
+    if (level == KAP_LEVEL_OK || !kap_evaluations_have_expired(v->ts, v->alert, kap_reconcile_get_latest(v)))
+        return true;
+    kap_reconcile_again(v, v->now_ns + KAP_MIN(pause_ns, KAP_ROW_POLL_NS));
+    return false;
+}
+
+/* Skips the row's level for a handler that does not match the row's event. If it matches that of another source, it is
+ * sent that one instead, and nothing counts as skipped if both have the same level. */
+static void skip_level(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, enum kap_level level,
+                       bool is_reminder)
+{
+    struct kap_event *of_source = level != KAP_LEVEL_OK ? find_lacking_source(v, r, h, is_reminder) : NULL;
+    if (of_source)
+        kap_due_send(v, r, h, of_source);
+    if (!of_source || of_source->level != level)
+        kap_nflog_note_skipped(r, level);
+    kap_event_unref(of_source);
+}
+
 void kap_due_update_destination(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h)
 {
     const enum kap_level level = get_level_to_send(v, h);
     const int64_t pause_ns = get_reminder_pause(v, r, h, level);
-    struct kap_wanted wanted = { 1U << level, pause_ns && r->queued_ns && v->now_ns - r->queued_ns >= pause_ns };
-    if (wanted.sends_anyway && level != KAP_LEVEL_OK &&
-        kap_evaluations_have_expired(v->ts, v->alert, kap_reconcile_get_latest(v))) {
-        wanted.sends_anyway = false;
-        kap_reconcile_again(v, v->now_ns + KAP_MIN(pause_ns, KAP_ROW_POLL_NS));
-    }
+    const bool is_reminder = is_reminder_due(v, r, level, pause_ns);
+    const struct kap_wanted wanted = { .levels = 1U << level, .sends_anyway = is_reminder };
     const enum kap_request request = kap_due_derive_request(v, r, h, wanted);
-    /* The handler does not match the row's event, but it may match that of another source. It is then sent that one,
-     * and has still skipped the row's level if that is another. */
-    struct kap_event *own = request == KAP_REQUEST_SKIP && level != KAP_LEVEL_OK
-                                ? find_lacking_source(v, r, h, wanted.sends_anyway)
-                                : NULL;
-    if (request == KAP_REQUEST_SEND || own)
-        kap_due_send(v, r, h, own);
-    if (request == KAP_REQUEST_SKIP && !(own && own->level == level))
-        kap_nflog_note_skipped(r, level);
-    kap_event_unref(own);
-    if (pause_ns && r->is_skipped && request != KAP_REQUEST_WAIT && (wanted.sends_anyway || !r->queued_ns))
-        r->queued_ns = v->now_ns; /* The `match` is tried again when the next reminder is due. */
+    if (request == KAP_REQUEST_SEND)
+        kap_due_send(v, r, h, NULL);
+    else if (request == KAP_REQUEST_SKIP)
+        skip_level(v, r, h, level, is_reminder);
+    /* Skipping starts the pause just as sending does. After it, the handler's `match` is tried again. */
+    if (pause_ns && r->is_skipped && request != KAP_REQUEST_WAIT && (is_reminder || !r->queued_ns))
+        r->queued_ns = v->now_ns;
     if (pause_ns && r->queued_ns + pause_ns > v->now_ns)
         kap_reconcile_again(v, r->queued_ns + pause_ns);
 }
@@ -256,9 +275,9 @@ static bool is_repetition(const struct kap_active_alert *o, const struct kap_nfl
     return kap_nflog_is_open(r) && kap_nflog_get_expected_level(r) == level;
 }
 
-/* A first notification keeps the event's Idempotency-Key, which is the same on both sides of a partition. A repetition
- * needs another key, so its `nth` comes from the clock. That number distinguishes otherwise equal events, and must stay
- * below the value that marks acknowledgements. The tag is a hash by which the result finds its request. */
+/* An event's `nth` distinguishes it from otherwise equal ones, and is part of its Idempotency-Key. A first notification
+ * keeps that, so it is the same on both sides of a partition. A repetition takes it from the clock, below the value
+ * that marks acknowledgements. The tag is a hash by which the result finds its request. */
 void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, struct kap_event *event)
 {
     KAP_AUTO_BUF struct kap_buf former = { 0 };

@@ -1,7 +1,7 @@
 /* Decides which notifications are due. Each destination of a row has an entry in the row's notification log
  * (nflog_entry.h), and the leader takes the same three steps for each of them, whatever the occasion:
  *
- * 1. It finds what the destination *should have*: the alert's level, sent no earlier than its last reminder.
+ * 1. It finds what the destination *should have*: the alert's level, and a reminder once `repeat` has passed.
  * 2. It compares that with what the destination is known to have, or is being sent: kap_due_lacks().
  * 3. If they differ, it derives the next request. It waits while something holds the notification back, skips what the
  *    handler's settings exclude, and otherwise queues the present state.

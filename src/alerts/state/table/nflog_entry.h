@@ -46,7 +46,8 @@ struct kap_nflog_entry {
     uint32_t tag, handler_version;
     enum kap_level requested_level : 2;
     enum kap_request_cause cause : 2;
-    /* A request goes from QUEUED, perhaps through RETRYING, to SENT or REFUSED. A dropped one has NONE. */
+    /* A request goes from QUEUED, perhaps through RETRYING, to SENT, or to REFUSED if it is given up, as after
+     * most 4xx responses. A dropped one has NONE. */
     enum kap_send_result result : 3;
     /* The row has reached `skipped_level` since, and the handler's settings keep that from the destination. */
     bool is_skipped : 1;

@@ -236,10 +236,10 @@ struct kap_nflog_entry *kap_due_get_entry(struct kap_reconcile *v, struct kap_nf
                                           const struct kap_handler *h, bool creates);
 /* Returns whether the handler still sends this alert to the entry's destination. */
 bool kap_due_has_destination(struct kap_reconcile *v, const struct kap_handler *h, const struct kap_nflog_entry *r);
-/* Returns whether the handler's `match` accepts the row, if its level before is taken to be `previous`. */
-bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_level previous);
-/* Returns whether the endpoint refused the entry's latest notification, and the handler was not changed since. `h` is
- * NULL if the handler no longer exists. */
+/* Returns whether the handler's `match` accepts the row, if its level before is taken to be this one. */
+bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_level level_before);
+/* Returns whether the entry's latest request was refused, and neither the handler nor its service was changed since. A
+ * reminder or a new event is still sent then. `h` is NULL if the handler no longer exists. */
 bool kap_due_is_refusal_final(const struct kap_nflog_entry *r, const struct kap_handler *h);
 /* Returns whether the destination lacks what it should have. A level that it has refused does not count, until the
  * handler or the configuration of its service changes. */

@@ -708,6 +708,27 @@ WORLD_TEST(a_catch_up_that_the_next_leader_lacks_is_sent_again)
     SENT(w, "chat:CRITICAL");
 }
 
+WORLD_TEST(a_level_that_returns_after_a_skipped_one_is_sent_only_if_another_may_have_arrived)
+{
+    add_handler(w, "chat", ", match: 'level() != INFO'");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    SENT(w, "chat:CRITICAL");
+    for (int has_lost_request = 0; has_lost_request <= 1; has_lost_request++) {
+        w->is_stalled = true;
+        if (has_lost_request)
+            raise_level(w, KAP_LEVEL_WARNING);
+        raise_level(w, KAP_LEVEL_INFO);
+        w->npending = 0;
+        w->is_stalled = false;
+        change_leader(w);
+        SENT(w, has_lost_request ? "chat:WARNING" : "");
+        silence(w, SILENCE);
+        raise_level(w, KAP_LEVEL_CRITICAL);
+        drop_silence(w, "s");
+        SENT(w, has_lost_request ? "chat:CRITICAL" : "");
+    }
+}
+
 /* --- Repetitions --- */
 
 WORLD_TEST(an_open_alert_is_repeated_from_the_latest_notification)
