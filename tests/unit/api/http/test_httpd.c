@@ -494,8 +494,10 @@ TEST(a_connection_keeps_only_the_pages_that_its_requests_use)
     for (int i = 0; i < 3; i++)
         assert_in_range(ask_for_pages(fd, 100), 1, 2);
     assert_in_range(ask_for_pages(fd, 32000), BUFFER_PAGES - 1, BUFFER_PAGES);
-    for (int i = 0; ask_for_pages(fd, 100) > 2; i++)
-        assert_true(i < 200);
+    assert_in_range(ask_for_pages(fd, 100), BUFFER_PAGES - 1, BUFFER_PAGES);
+    sleep(1); /* The first request after a pause returns the pages. */
+    (void)ask_for_pages(fd, 100);
+    assert_in_range(ask_for_pages(fd, 100), 1, 2);
     close(fd);
 }
 
