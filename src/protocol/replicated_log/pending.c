@@ -231,6 +231,23 @@ static void schedule_save(struct kap_replog *replog)
         replog->pending.save_at = replog->now + save_every_ns(replog);
 }
 
+/* Returns the index of the first entry of the present view. */
+static uint64_t get_view_start(const struct kap_replog *replog)
+{
+    return replog->log.nterms ? replog->log.terms[replog->log.nterms - 1].first_index : 0;
+}
+
+/* If this side of a partition has delivered a state from an earlier view, its index is raised. After a restart, only
+ * that shows the other side that a delivery was made here. */
+void alert_queue_note_delivery(struct kap_replog *replog, struct alert_queue *aq)
+{
+    if (replog->view.role != ROLE_LEADER || aq->index >= get_view_start(replog) || aq->was_sent_before_view ||
+        !view_has_missing_peers(replog))
+        return;
+    aq->index = aq->delivered_index;
+    alert_queue_mark_dirty(replog, aq);
+}
+
 void pending_end_delivery(struct kap_replog *replog, struct pending_event *e, const char *handler, uint64_t index,
                           enum kap_delivery_verdict verdict, int64_t wall_ns)
 {
@@ -246,18 +263,11 @@ void pending_end_delivery(struct kap_replog *replog, struct pending_event *e, co
         retraction_note_sent(replog, delivery);
     dequeue_delivery(e->alert_queue, delivery);
     delivery->state = DELIVERY_DONE;
-    const uint64_t view_from = replog->log.nterms ? replog->log.terms[replog->log.nterms - 1].first_index : 0;
     e->alert_queue->was_sent_before_view = delivery->was_sent_before_view &&
                                            (e->alert_queue->was_sent_before_view ||
-                                            e->alert_queue->delivered_index < view_from);
+                                            e->alert_queue->delivered_index < get_view_start(replog));
     e->alert_queue->delivered_index = index;
-    /* This side of a partition has delivered an event from an earlier view. Raise the index of the state, because after
-     * a restart only that shows the other side that a delivery was made here. */
-    if (replog->view.role == ROLE_LEADER && e->alert_queue->index < view_from &&
-        !e->alert_queue->was_sent_before_view && view_has_missing_peers(replog)) {
-        e->alert_queue->index = index;
-        alert_queue_mark_dirty(replog, e->alert_queue);
-    }
+    alert_queue_note_delivery(replog, e->alert_queue);
     schedule_save(replog);
     if (replog->io.delivery_ended) {
         replog->io.delivery_ended(replog->io.ctx, &e->ev, kap_str(handler), verdict, wall_ns);

@@ -245,6 +245,7 @@ void kap_replog_note_grouped(struct kap_replog *replog, struct kap_str topic, st
     aq->was_sent_before_view &= group->was_sent_before_view;
     aq->delivered_index = group->delivered_index;
     aq->was_sent_partitioned |= group->was_sent_partitioned;
+    alert_queue_note_delivery(replog, aq);
     alert_queue_mark_dirty(replog, aq);
     if (replog->view.role == ROLE_LEADER)
         lead_schedule_next_delivery(replog, aq);

@@ -423,6 +423,12 @@ TEST(an_old_acknowledgement_does_not_stand_for_that_of_a_new_incident)
     play_seed(121030628, (struct site_options){ 0 });
 }
 
+/* A member that is cut off sends a group's message from before the partition, and is killed before it joins. */
+TEST(a_restarted_member_reports_the_alerts_that_its_group_message_has_listed)
+{
+    play_seed(124058749, (struct site_options){ 0 });
+}
+
 /* A member that is left alone is killed just after it has sent the page. */
 TEST(an_accepted_alert_survives_the_kill_of_the_last_member)
 {

@@ -243,6 +243,8 @@ void alert_queue_note_change(struct kap_replog *replog, struct alert_queue *aq, 
                              struct latest_event_state latest);
 /* Schedules the alert's state for the next write to disk. */
 void alert_queue_mark_dirty(struct kap_replog *replog, struct alert_queue *aq);
+/* Call this when a delivery of the alert, or of a group that lists it, has set its `delivered_index`. */
+void alert_queue_note_delivery(struct kap_replog *replog, struct alert_queue *aq);
 /* Stores this event and all earlier ones at once. */
 void store_through(struct kap_replog *replog, const struct pending_event *e);
 /* Stores the progress of the log: the entry up to which the disk has all undelivered events, and the terms. */
