@@ -217,8 +217,8 @@ static bool is_reminder_due(struct kap_reconcile *v, const struct kap_nflog_entr
     return false;
 }
 
-/* Skips the row's level for a handler that does not match the row's event. If it matches that of another source, it is
- * sent that one instead, and nothing counts as skipped if both have the same level. */
+/* Skips the row's level for a handler that does not match the row's event. If the handler matches the event of another
+ * source, that event is sent instead. Nothing counts as skipped if that event has the row's level. */
 static void skip_level(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, enum kap_level level,
                        bool is_reminder)
 {

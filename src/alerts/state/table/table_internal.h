@@ -236,7 +236,7 @@ struct kap_nflog_entry *kap_due_get_entry(struct kap_reconcile *v, struct kap_nf
                                           const struct kap_handler *h, bool creates);
 /* Returns whether the handler still sends this alert to the entry's destination. */
 bool kap_due_has_destination(struct kap_reconcile *v, const struct kap_handler *h, const struct kap_nflog_entry *r);
-/* Returns whether the handler's `match` accepts the row, if its level before is taken to be this one. */
+/* Returns whether the handler's `match` accepts the row, as if the row had changed from `level_before`. */
 bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_level level_before);
 /* Returns whether the entry's latest request was refused, and neither the handler nor its service was changed since. A
  * reminder or a new event is still sent then. `h` is NULL if the handler no longer exists. */

@@ -85,12 +85,13 @@ void kap_succession_put_links(struct kap_node *n, struct record *r, struct links
     (void)kap_map_put(t->links, make_link_key(r), memcpy(KAP_NEW(struct links), &links, sizeof links));
 }
 
-/* These two return the record of the other group of a pending succession, or NULL. */
+/* Returns the record of the group that the group of `r` may be about to replace, or NULL. */
 static struct record *find_predecessor(const struct kap_node *n, const struct record *r)
 {
     return find_record(n, kap_succession_get_links(n, r).predecessor);
 }
 
+/* Returns the record of the group that may be about to replace the group of `r`, or NULL. */
 static struct record *find_successor(const struct kap_node *n, const struct record *r)
 {
     return find_record(n, kap_succession_get_links(n, r).successor);
