@@ -236,7 +236,7 @@ class Secrets(unittest.TestCase):
         for path in re.findall(r'(?m)^\| `(\S+)` \| .*`read_api` \| GET', PERMISSIONS):
             if not ENDLESS.search(path):
                 self.assert_no_secret(path, self.request('reader:password', 'GET', path)[1])
-        alert = 'alertmanager/' + self.read('/alerts/events')['events'][0]['id']
+        alert = next(f'alertmanager/{event["id"]}' for event in self.read('/alerts/events')['events'] if event['topic'] == 'alertmanager')
         for path in ('/alerts/topics/alertmanager/handlers', f'/alerts/why/{alert}', f'/alerts/events/{alert}', '/oncall/people/ann',
                      '/oncall/schedules/ops', *(f'/alerts/topics/alertmanager/handlers/{name}' for name in handlers),
                      *(f'/{view}/{name}' for view in ('tasks', 'explain') for name in TASKS)):
