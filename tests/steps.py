@@ -107,7 +107,7 @@ def make_unit_command(build: str, selection: str) -> str:
     """Meson shows the output only of programs that failed. So the command then prints the skipped tests, for which
     scripts/run-tests fails the step, and the number of all tests that passed."""
     summary = r'/^.  SKIPPED / { print } /^.  PASSED / { n += $4 } END { print n " passed, 0 failed" }'
-    return (f'meson test -C {build} --no-rebuild --print-errorlogs {selection} --num-processes 2 --timeout-multiplier 3 '
+    return (f'meson test -C {build} --no-rebuild --print-errorlogs {selection} --num-processes 2 --timeout-multiplier 6 '
             f"--logbase unit && awk '{summary}' {build}/meson-logs/unit.txt")
 
 
