@@ -63,6 +63,11 @@ static void pass_command(void *ctx, struct kap_str command)
     kap_alerts_send_command(a, command);
 }
 
+static bool has_peers(void *ctx)
+{
+    return kap_replog_has_peers(((const struct kap_alerts *)ctx)->replog);
+}
+
 static bool has_followers(void *ctx)
 {
     return kap_replog_is_replicated(((const struct kap_alerts *)ctx)->replog);
@@ -275,6 +280,7 @@ struct kap_alert_table_driver alerts_table_driver(struct kap_alerts *a)
                                             .raise = raise_event,
                                             .command = pass_command,
                                             .has_followers = has_followers,
+                                            .has_peers = has_peers,
                                             .has_pending = has_pending,
                                             .wake = wake_loop,
                                             .load_inlines = load_handlers,

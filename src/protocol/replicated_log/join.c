@@ -44,6 +44,19 @@ static uint64_t find_common_index(const struct kap_replog *replog, const struct 
     return 0;
 }
 
+/* Reports the deliveries that this member may have attempted on its own side of a partition before it was killed. The
+ * disk lacks the result of such an attempt, and the other side may have sent the same event and later ones before it.
+ * Only events up to the common entry need this, as a later one has changed the state of its alert. */
+static void report_attempts_before_restart(struct kap_replog *replog, uint64_t common_index)
+{
+    if (!replog->io.note_running_attempt || !common_index || replog->log.stopped_view_index < common_index)
+        return;
+    for (struct pending_event *e = replog->pending.oldest; e; e = e->next)
+        for (size_t i = 0; i < e->ndeliveries && e->report.is_loaded && e->index <= common_index; i++)
+            if (e->deliveries[i].state != DELIVERY_DONE && pending_decode(replog, e))
+                replog->io.note_running_attempt(replog->io.ctx, &e->ev, kap_str(e->deliveries[i].handler));
+}
+
 /* --- Encoding source records --- */
 
 void put_record(struct kap_buf *b, const struct source *s)
@@ -127,6 +140,7 @@ void join_on_send_changes(struct kap_replog *replog, struct peer *from, struct r
      * that, if it took the silent members for ones without a view. */
     if (replog->log.last > common_index && !replog->log.is_restarted)
         input_note_partitioned(replog);
+    report_attempts_before_restart(replog, common_index);
     retraction_begin(replog, from, common_index, get_signed(r));
     sync_begin(replog, from, common_index);
 }
@@ -261,6 +275,7 @@ void join_on_request(struct kap_replog *replog, struct peer *from, struct reader
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     from->join.common_index = find_common_index(replog, terms, n, last);
     from->join.agreed_index = find_common_index(replog, terms, n, UINT64_MAX);
+    report_attempts_before_restart(replog, from->join.common_index);
     put_number(&b, from->join.common_index);
     put_number(&b, from->join.round);
     put_signed(&b, replog->input.reader.evaluates_after ? replog->input.reader.evaluates_after(replog->input.reader.ctx)

@@ -75,9 +75,10 @@ void log_note_restart(struct kap_replog *replog)
     replog->log.is_restarted = true;
 }
 
-void log_note_stop(struct kap_replog *replog, int64_t wall_ns)
+void log_note_stop(struct kap_replog *replog, int64_t wall_ns, uint64_t view_index)
 {
     replog->log.stopped_ns = wall_ns;
+    replog->log.stopped_view_index = view_index;
 }
 
 void log_drop_pending(struct kap_replog *replog)

@@ -341,6 +341,11 @@ void kap_replog_set_members(struct kap_replog *replog, const struct kap_member_l
     commit_events(replog);
 }
 
+bool kap_replog_has_peers(const struct kap_replog *replog)
+{
+    return replog->nlisted > 0;
+}
+
 void kap_replog_leave(struct kap_replog *replog)
 {
     replog_enter(replog);
@@ -586,7 +591,7 @@ void kap_replog_load_position(struct kap_replog *replog, struct kap_str blob)
     if (r.bad || r.in.n == 0)
         return;
     const bool incomplete = get_number(&r) > 0;
-    log_note_stop(replog, r.in.n > 0 ? get_signed(&r) : 0);
+    log_note_stop(replog, r.in.n > 0 ? get_signed(&r) : 0, n ? terms[n - 1].first_index : 0);
     log_restart_at(replog, last);
     log_set_terms(replog, terms, n, incomplete);
     log_note_restart(replog);

@@ -245,8 +245,8 @@ struct kap_replog_io {
     bool (*is_refuted)(void *ctx, const struct kap_replog_event *ev);
     /* Returns whether the state knows of a receiver that may have the open alert. It is needed with `is_refuted`. */
     bool (*may_have_arrived)(void *ctx, struct kap_str topic, struct kap_str id);
-    /* Optional. Reports an attempt that may get no outcome here, because this member's lead ends, or the follower that
-     * makes it has left the view. */
+    /* Optional. Reports an attempt that may get no outcome here, because this member's lead ends, the follower that
+     * makes it has left the view, or this member may have made it just before it was killed. */
     void (*note_running_attempt)(void *ctx, const struct kap_replog_event *ev, struct kap_str handler);
     /* Returns whether the handler succeeds even on a machine without a network. Its deliveries in a partition do not
      * keep the losing side from withdrawing an alert. If the callback is NULL, none does. */
@@ -436,6 +436,8 @@ void kap_replog_command_done(struct kap_replog *replog);
  * middle of receiving a joining member's changes, is not about to transfer the lead or merge with another view, and is
  * not waiting for messages after a suspension or a network cut. */
 bool kap_replog_may_decide(const struct kap_replog *replog);
+/* Returns whether the cluster has other members, whether or not they run. */
+bool kap_replog_has_peers(const struct kap_replog *replog);
 /* Returns whether other members read the log, as followers or in a join. */
 bool kap_replog_is_replicated(const struct kap_replog *replog);
 /* Returns whether the alert has deliveries that have not ended. */

@@ -429,6 +429,12 @@ TEST(a_restarted_member_reports_the_alerts_that_its_group_message_has_listed)
     play_seed(124058749, (struct site_options){ 0 });
 }
 
+/* The same member is killed before it has stored the result. The other side has listed the alert as open since. */
+TEST(an_old_message_whose_result_a_kill_has_lost_is_corrected)
+{
+    play_seed(126053742, (struct site_options){ 0 });
+}
+
 /* A member that is left alone is killed just after it has sent the page. */
 TEST(an_accepted_alert_survives_the_kill_of_the_last_member)
 {

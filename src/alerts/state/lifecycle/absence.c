@@ -118,7 +118,7 @@ bool kap_absence_awaits_outbox(struct kap_reconcile *v, int64_t queued_ns)
     const struct kap_alert_table_driver *driver = &v->ts->opts.driver;
     const int64_t started_ns = v->ts->table.absence.started_ns;
     if (queued_ns >= started_ns || v->now_ns < started_ns || v->now_ns >= started_ns + START_WAIT_NS ||
-        !(kap_absence_lasts(&v->ts->table.absence) || (driver->has_followers && driver->has_followers(driver->ctx))))
+        !driver->has_peers || !driver->has_peers(driver->ctx))
         return false;
     kap_reconcile_again(v, started_ns + START_WAIT_NS);
     return true;

@@ -77,6 +77,8 @@ struct kap_alert_table_driver {
     void (*command)(void *ctx, struct kap_str command);
     /* Returns whether other members read the replicated log, and so need notes. It is called with the lock held. */
     bool (*has_followers)(void *ctx);
+    /* Returns whether the cluster has other members, whether or not they run. It is called with the lock held. */
+    bool (*has_peers)(void *ctx);
     /* Returns whether the row has deliveries that are not finished. It is called with the lock held. */
     bool (*has_pending)(void *ctx, struct kap_row_name row);
     /* Asks the driver to call kap_topics_run() soon. It is called on any thread. */

@@ -61,6 +61,8 @@ struct log {
     uint64_t lacks_from;
     /* After a restart: the wall clock when the previous process last stored its progress, or 0 if that is not known. */
     int64_t stopped_ns;
+    /* After a restart: the first entry of the view in which the previous process has ended, or 0. */
+    uint64_t stopped_view_index;
     /* A ring of samples of the log's last index, which show roughly when an entry was written. */
     struct log_sample {
         int64_t at;
@@ -87,8 +89,8 @@ void log_set_incomplete(struct kap_replog *replog, bool incomplete);
 void log_begin_term(struct kap_replog *replog, struct term term);
 /* Notes that this member's state was loaded from disk. */
 void log_note_restart(struct kap_replog *replog);
-/* Notes the wall-clock time at which the previous process last stored its progress. */
-void log_note_stop(struct kap_replog *replog, int64_t wall_ns);
+/* Notes the wall-clock time at which the previous process last stored its progress, and the first entry of its view. */
+void log_note_stop(struct kap_replog *replog, int64_t wall_ns, uint64_t view_index);
 /* Samples the last index once a second, for log_last_at(). */
 void log_tick(struct kap_replog *replog);
 /* Returns an index such that all later entries were written after the time `at`, or UINT64_MAX if none is known. */

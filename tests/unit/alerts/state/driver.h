@@ -439,6 +439,7 @@ static inline struct kap_topics *member_new(struct world *w, struct kap_alert_ch
                                                             .raise = accept_event,
                                                             .command = pass_command,
                                                             .has_followers = has_followers,
+                                                            .has_peers = has_followers,
                                                             .has_pending = has_pending,
                                                             .get_task = task_facts,
                                                             .get_graph = task_graph,
