@@ -1076,6 +1076,27 @@ TEST(a_state_is_taken_only_from_the_own_view)
     assert_true(run_stalled(27132737, false));
 }
 
+/* An unplugged member retracts the events of its own agent, and stalls before it has resubmitted their points. The
+ * agent's newer points must not overtake these, or the events would never be raised again. */
+TEST(the_points_of_a_slow_merge_are_not_overtaken)
+{
+    struct members *m = members_new(1, &(struct members_options){ .members = 3 });
+    members_run(m, 8 * KAP_S);
+    const int unplugged = (members_leader(m) + 1) % 3;
+    members_feed(m, 1, KAP_S, 50 * KAP_S);
+    members_feed_locally(m, unplugged, 1, KAP_S);
+    members_run(m, 5 * KAP_S);
+    members_away(m, DARK, unplugged, 20 * KAP_S);
+    members_slow_reader(m, unplugged, 2500 * KAP_MS);
+    members_run(m, 5 * KAP_S);
+    members_slow_reader(m, unplugged, 0);
+    members_run(m, 50 * KAP_S);
+    const struct members_verdict v = members_judge(m);
+    assert_true(v.events >= 80);
+    assert_int_equal(v.lost, 0);
+    members_free(m);
+}
+
 /* In a partition, the data first reach only the smaller side, and then only the larger one, which cannot send.
  * The order is not checked: unlike an `alert` node, the simulated task also alerts on old resubmitted points. */
 TEST(later_events_with_the_level_of_a_joining_member_are_delivered)

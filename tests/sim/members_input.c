@@ -14,7 +14,7 @@
 #define MISSED_NS (30 * KAP_S)
 #define NOBODY_NS (2 * KAP_S)
 #define CALL_NS (5 * KAP_S)
-#define BRING_NS (2 * KAP_S)
+#define BRING_NS (8 * KAP_S)
 #define RECENT_NS (2 * KAP_S)
 #define LEAVE_NS (5 * KAP_S)
 #define LAST_WRITES_NS KAP_S

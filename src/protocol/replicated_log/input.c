@@ -28,7 +28,11 @@
 #define GATHER_NS (100 * KAP_MS)
 /* How long a member is in a minority before it refuses the writes whose clients can turn to another member. */
 #define REFUSE_NS (600 * KAP_MS)
-#define RESUBMIT_WAIT_NS (2 * KAP_S) /* Longest time that newer writes wait for resubmitted points. */
+/* Longest time that the newer writes of a joining member wait for its resubmitted points. An alert ignores the points
+ * that are overtaken, so the wait is as long as a client's write may take. */
+#define RESUBMIT_WAIT_NS (8 * KAP_S)
+/* Longest time that a leader which was isolated delays the writes of all members for resubmitted points. */
+#define LEADER_RESUBMIT_WAIT_NS (2 * KAP_S)
 #define CHECK_EVERY_NS (50 * KAP_MS) /* Interval at which waiting writes are checked for timeouts. */
 /* The digest of a write is remembered for at least this long, unless DIGESTS further entries come sooner. */
 #define REMEMBERED_NS (20 * KAP_S)
@@ -252,7 +256,7 @@ static void update_isolation(struct kap_replog *replog)
     if (replog->input.isolated_since && !is_isolated &&
         (!replog->input.first_data_at || replog->now - replog->input.first_data_at < RECONNECT_NS)) {
         replog->input.gathers_until = replog->now + GATHER_NS;
-        replog->input.awaits_resubmitted_until = replog->now + RESUBMIT_WAIT_NS;
+        replog->input.awaits_resubmitted_until = replog->now + LEADER_RESUBMIT_WAIT_NS;
     }
     replog->input.isolated_since = !is_isolated                   ? 0
                                    : replog->input.isolated_since ? replog->input.isolated_since
