@@ -110,7 +110,7 @@ class InputLog(unittest.TestCase):
         rng = make_random()
         self.write(f'large s="{rng.randbytes(10000).hex()}" {i}' for i in range(300))
         data = self.server.config.parent
-        checkpoint = wait_for('the large checkpoint', lambda: [f for f in data.rglob('t.checkpoint') if f.stat().st_size > 5e6])[0]
+        checkpoint = wait_for('the large checkpoint', lambda: [f for f in data.rglob('t.checkpoint') if f.stat().st_size > 2.8e6])[0]
         positions, saves = wait_for('the positions', lambda: list(data.rglob('task-positions.checkpoint')))[0], set()
         for _ in range(5):  # With equal times, the topic does not show which events were sent.
             before = positions.read_bytes()

@@ -19,6 +19,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <zstd.h>
 
 #define SUFFIX ".checkpoint"
 /* The suffix of files that are being written, and of spare files. */
@@ -26,7 +27,9 @@
 
 /* An encoded ID that is longer than NAME_MAX_BYTES is cut to NAME_KEPT_BYTES, and gets a hash. */
 enum { NAME_MAX_BYTES = 180, NAME_KEPT_BYTES = 120, HEADER_MAX_BYTES = 4096 };
-enum { PLAIN_FORMAT = 1, COMPRESSED_FORMAT = 2, BLOCK_BYTES = 256 << 10 };
+enum { PLAIN_FORMAT = 1, SNAPPY_FORMAT = 2, ZSTD_FORMAT = 3, BLOCK_BYTES = 256 << 10 };
+/* Higher levels take more time, and make states hardly any smaller. */
+enum { COMPRESSION_LEVEL = 1 };
 /* A smaller state is not compressed, because the disk writes whole pages anyway. */
 enum { MIN_COMPRESSED_BYTES = 4 << 10 };
 
@@ -70,6 +73,7 @@ struct kap_checkpoint_writer {
     size_t state_bytes;
     /* The part of the state that is not stored yet, and space for compressing it. */
     struct kap_buf block, compressed;
+    ZSTD_CCtx *compressor;
     /* Previous size of a reused spare file, or 0. */
     size_t old_bytes;
 };
@@ -88,7 +92,7 @@ static void write_header(struct kap_buf *out, const struct kap_checkpoint_writer
     struct kap_json j;
     kap_json_init(&j, out, false);
     kap_json_object(&j);
-    kap_json_member_i64(&j, "format", state_bytes < MIN_COMPRESSED_BYTES ? PLAIN_FORMAT : COMPRESSED_FORMAT);
+    kap_json_member_i64(&j, "format", state_bytes < MIN_COMPRESSED_BYTES ? PLAIN_FORMAT : ZSTD_FORMAT);
     kap_json_member_cstr(&j, "task", w->task);
     kap_json_key(&j, "graph");
     snprintf(hex, sizeof hex, "%016llx", (unsigned long long)w->fingerprint);
@@ -122,6 +126,7 @@ static void writer_free(struct kap_checkpoint_writer *w)
     (void)kap_hash_end(w->hash);
     kap_buf_done(&w->block);
     kap_buf_done(&w->compressed);
+    ZSTD_freeCCtx(w->compressor);
     kap_free(w->path);
     kap_free(w->task);
     kap_free(w);
@@ -180,8 +185,26 @@ enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint6
     w->fingerprint = fingerprint;
     w->task = kap_strndup(task.p, task.n);
     w->hash = kap_hash_new();
+    w->compressor = ZSTD_createCCtx();
     w->header_bytes = measure_header(w);
     *ret = KAP_STEAL(w);
+    return KAP_OK;
+}
+
+/* Replaces `compressed` by the compressed block, with its size before it. It fails only for lack of memory. */
+static enum kap_status compress_block(struct kap_checkpoint_writer *w, struct kap_error *err)
+{
+    const size_t capacity = ZSTD_compressBound(w->block.n);
+    kap_buf_reset(&w->compressed);
+    char *out = kap_buf_reserve(&w->compressed, sizeof(uint32_t) + capacity);
+    const size_t n = w->compressor ? ZSTD_compressCCtx(w->compressor, out + sizeof(uint32_t), capacity, w->block.p,
+                                                       w->block.n, COMPRESSION_LEVEL)
+                                   : 0;
+    if (n == 0 || ZSTD_isError(n))
+        return kap_fail(err, KAP_EIO, "cannot compress %s: out of memory", w->path);
+    const uint32_t size = htole32((uint32_t)n);
+    memcpy(out, &size, sizeof size);
+    w->compressed.n = sizeof size + n;
     return KAP_OK;
 }
 
@@ -191,11 +214,7 @@ static enum kap_status store_block(struct kap_checkpoint_writer *w, struct kap_e
     const size_t offset = w->header_bytes + w->bytes;
     struct kap_str stored = kap_buf_str(&w->block);
     if (w->state_bytes >= MIN_COMPRESSED_BYTES) {
-        kap_buf_reset(&w->compressed);
-        kap_add_le32(&w->compressed, 0);
-        kap_snappy_compress(stored, &w->compressed);
-        const uint32_t size = htole32((uint32_t)(w->compressed.n - sizeof(uint32_t)));
-        memcpy(w->compressed.p, &size, sizeof size);
+        KAP_TRY(compress_block(w, err));
         stored = kap_buf_str(&w->compressed);
     }
     kap_hash_add(w->hash, stored);
@@ -365,10 +384,15 @@ static bool has_task(const json_t *header, struct kap_str task)
 /* The consequence of a damaged checkpoint, for the report to the operator. */
 #define LOSS "the saved state is lost. In a cluster a task takes it from another replica"
 
+static json_int_t get_format(const json_t *header)
+{
+    return json_integer_value(json_object_get(header, "format"));
+}
+
 /* Returns whether a later release has written the file. Such a file is unreadable, but not damaged. */
 static bool has_newer_format(const json_t *header)
 {
-    return json_integer_value(json_object_get(header, "format")) > COMPRESSED_FORMAT;
+    return get_format(header) > ZSTD_FORMAT;
 }
 
 /* Returns the original size of a compressed state, or 0 if the state is not compressed. */
@@ -383,11 +407,11 @@ static enum kap_status check_checkpoint(const json_t *header, struct kap_str tas
 {
     if (!json_is_object(header))
         return kap_fail(err, KAP_EINVAL, "it is damaged: no header");
-    const json_int_t format = json_integer_value(json_object_get(header, "format"));
-    if (format != PLAIN_FORMAT && format != COMPRESSED_FORMAT)
+    const json_int_t format = get_format(header);
+    if (format < PLAIN_FORMAT || format > ZSTD_FORMAT)
         return kap_fail(err, KAP_EINVAL, "it has format %lld, this version reads up to %d", (long long)format,
-                        COMPRESSED_FORMAT);
-    if ((format == COMPRESSED_FORMAT) != (get_state_bytes(header) > 0))
+                        ZSTD_FORMAT);
+    if ((format != PLAIN_FORMAT) != (get_state_bytes(header) > 0))
         return kap_fail(err, KAP_EINVAL, "it is damaged: its header does not fit its format");
     if (!has_task(header, task))
         return kap_fail(err, KAP_EINVAL, "it is of another task");
@@ -416,6 +440,20 @@ static json_t *split_header(struct kap_str file, struct kap_str *state)
     return json_loadb(file.p, n, 0, NULL);
 }
 
+/* Appends a decompressed block to the state. Returns false if the block is invalid. */
+static bool decompress_block(json_int_t format, struct kap_str block, struct kap_buf *state)
+{
+    if (format == SNAPPY_FORMAT)
+        return kap_snappy_decompress(block, BLOCK_BYTES, state);
+    /* The values for an unknown size and for an error are larger than a block. */
+    const unsigned long long size = ZSTD_getFrameContentSize(block.p, block.n);
+    if (size > BLOCK_BYTES || ZSTD_decompress(kap_buf_reserve(state, size), size, block.p, block.n) != size)
+        return false;
+    state->n += size;
+    state->p[state->n] = '\0';
+    return true;
+}
+
 /* Appends the state that is stored after a checked header. Fails with KAP_EINVAL, and then appends nothing. */
 static enum kap_status unpack_state(const json_t *header, struct kap_str stored, struct kap_buf *state,
                                     struct kap_error *err)
@@ -427,7 +465,7 @@ static enum kap_status unpack_state(const json_t *header, struct kap_str stored,
         return KAP_OK;
     }
     while (in.in.n > 0)
-        if (!kap_snappy_decompress(kap_get_raw(&in, kap_get_le32(&in, "size"), "block"), BLOCK_BYTES, state))
+        if (!decompress_block(get_format(header), kap_get_raw(&in, kap_get_le32(&in, "size"), "block"), state))
             kap_reader_fail(&in, "block");
     if (!in.bad && state->n - before == get_state_bytes(header))
         return KAP_OK;

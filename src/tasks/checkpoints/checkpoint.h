@@ -10,9 +10,10 @@
  * - The fingerprint is a hash of the task's script, variables and graph. It shows whether the task has changed since.
  * - The position is the time of the latest entry of the input log that the state contains, or 0 if that is unknown.
  *
- * That is format 1. A state of 4 KiB or more has format 2, in which it is cut into blocks of 256 KiB. Each is
- * compressed with Snappy, and follows its compressed size (4 bytes, little-endian). The header's "bytes" and "sum" then
- * describe what is stored, and "state_bytes" is the size of the state itself.
+ * That is format 1. A state of 4 KiB or more has format 3, in which it is cut into blocks of 256 KiB. Each is
+ * compressed with Zstandard, and follows its compressed size (4 bytes, little-endian). The header's "bytes" and "sum"
+ * then describe what is stored, and "state_bytes" is the size of the state itself. Format 2, which releases up to 0.7.0
+ * wrote, is the same with Snappy.
  *
  * A file is written under a temporary name, synced and renamed, so a reader finds either the old checkpoint or the new
  * one. Strings are borrowed for the call. Thread-safe. */

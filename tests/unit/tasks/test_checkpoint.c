@@ -1,6 +1,8 @@
 #include "seeded.h"
 
 #include "base/daemon/problems.h"
+#include "base/data/binary.h"
+#include "base/encoding/snappy.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -224,8 +226,8 @@ static void check_large_state(struct kap_random *r)
     assert_in_range(kap_checkpoint_bytes(dir, KAP_STR("a")), size, size + 512);
     FILE *f = fopen(path, "r+b");
     assert_true(f && fseek(f, 0, SEEK_END) == 0);
-    assert_true((size_t)ftell(f) < size / 2);
-    assert_true(fseek(f, 512 + (long)kap_random_below(r, 9000), SEEK_SET) == 0 && fputs("damage", f) >= 0 &&
+    assert_true((size_t)ftell(f) < size / 10);
+    assert_true(fseek(f, 512 + (long)kap_random_below(r, 5000), SEEK_SET) == 0 && fputs("damage", f) >= 0 &&
                 fclose(f) == 0);
     assert_int_equal(kap_checkpoint_read(dir, KAP_STR("a"), 7, &got, &changed, &err), KAP_EINVAL);
     assert_int_equal(got.n, size);
@@ -249,6 +251,27 @@ TEST_WITH(a_state_of_a_few_pages_is_compressed, make_dir, drop_dir)
     assert_int_equal(kap_checkpoint_bytes(dir, KAP_STR("a")), state.n);
     OK(kap_checkpoint_read(dir, KAP_STR("a"), 7, &got, &changed, &err), &err);
     assert_true(kap_str_eq(kap_buf_str(&got), kap_buf_str(&state)));
+}
+
+TEST_WITH(a_state_that_release_0_7_has_compressed_is_read, make_dir, drop_dir)
+{
+    KAP_AUTO_BUF struct kap_buf block = { 0 }, stored = { 0 }, got = { 0 };
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/a.checkpoint", dir);
+    struct kap_error err;
+    kap_snappy_compress(KAP_STR("state"), &block);
+    for (int i = 0; i < 2; i++) {
+        kap_add_le32(&stored, (uint32_t)block.n);
+        kap_buf_add(&stored, kap_buf_str(&block));
+    }
+    FILE *f = fopen(path, "wb");
+    assert_non_null(f);
+    fprintf(f,
+            "{\"format\":2,\"task\":\"a\",\"graph\":\"0000000000000007\",\"version\":\"0.7.0\",\"bytes\":%zu,"
+            "\"state_bytes\":10,\"sum\":\"%016llx\"}\n",
+            stored.n, (unsigned long long)kap_str_hash(kap_buf_str(&stored)));
+    assert_true(fwrite(stored.p, 1, stored.n, f) == stored.n && fclose(f) == 0);
+    OK(kap_checkpoint_read(dir, KAP_STR("a"), 7, &got, &changed, &err), &err);
+    STR_EQ(kap_buf_str(&got), "statestate");
 }
 
 static bool only_b(void *ctx, struct kap_str task)
