@@ -447,6 +447,12 @@ TEST(a_late_recovery_of_a_returned_alert_does_not_resolve_its_group)
     play_seed(101008110, (struct site_options){ 0 });
 }
 
+/* An acknowledgement is retried until another alert has replaced its incident, and the person has withdrawn it. */
+TEST(an_incident_pages_again_after_an_outdated_acknowledgement)
+{
+    play_seed(127020847, (struct site_options){ 0 });
+}
+
 /* The retried page of an alert that has ended replaces an incident whose other alert is acknowledged. */
 TEST(a_replaced_incident_is_acknowledged_again)
 {

@@ -223,11 +223,21 @@ static void confirm_level(struct kap_nflog_entry *entry, enum kap_level level, b
     entry->possible_levels = 0;
 }
 
+/* Returns whether the result of an acknowledgement leaves the incident in another state than the entry has. A late one
+ * also stops the incident with which another alert has replaced the acknowledged one. That needs no correction if a
+ * request follows it, or for a contact, whose next page waits for its turn. */
+static bool contradicts_incident(const struct kap_nflog_entry *entry, enum kap_send_result result)
+{
+    if (entry->incident == KAP_INCIDENT_ACKNOWLEDGED)
+        return result == KAP_RESULT_NONE;
+    return result == KAP_RESULT_SENT && kap_nflog_is_open(entry) && !kap_nflog_is_pending(entry) &&
+           !kap_nflog_is_contact(entry);
+}
+
 void kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notification_result *n)
 {
     const bool is_latest = entry->tag == n->tag, is_success = n->result == KAP_RESULT_SENT;
-    if (n->tag == KAP_TAG_ACKNOWLEDGEMENT && n->result == KAP_RESULT_NONE &&
-        entry->incident == KAP_INCIDENT_ACKNOWLEDGED)
+    if (n->tag == KAP_TAG_ACKNOWLEDGEMENT && contradicts_incident(entry, n->result))
         kap_nflog_doubt_acknowledgement(entry);
     if (n->tag == KAP_TAG_ACKNOWLEDGEMENT || (is_latest && has_receipt(entry)))
         return;
