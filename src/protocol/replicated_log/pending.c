@@ -267,6 +267,10 @@ void pending_end_delivery(struct kap_replog *replog, struct pending_event *e, co
                                            (e->alert_queue->was_sent_before_view ||
                                             e->alert_queue->delivered_index < get_view_start(replog));
     e->alert_queue->delivered_index = index;
+    /* The stored event may be the only record of its alert. If a kill lost the state that replaces it, the receiver
+     * would get no recovery. */
+    if (e->is_stored && e->alert_queue->is_dirty && replog->view.n == 1)
+        store_soon(replog);
     alert_queue_note_delivery(replog, e->alert_queue);
     schedule_save(replog);
     if (replog->io.delivery_ended) {

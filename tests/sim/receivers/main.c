@@ -441,6 +441,12 @@ TEST(an_accepted_alert_survives_the_kill_of_the_last_member)
     play_seed(101003830, (struct site_options){ 0 });
 }
 
+/* A single server is killed some milliseconds after it has delivered a new alert. */
+TEST(a_delivered_alert_gets_its_recovery_after_a_kill)
+{
+    play_seed(128003301, (struct site_options){ 0 });
+}
+
 /* The other side resolves the group for an alert that has returned since, and is acknowledged. */
 TEST(a_late_recovery_of_a_returned_alert_does_not_resolve_its_group)
 {
