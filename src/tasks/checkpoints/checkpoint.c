@@ -73,7 +73,7 @@ struct kap_checkpoint_writer {
     size_t state_bytes;
     /* The part of the state that is not stored yet, and space for compressing it. */
     struct kap_buf block, compressed;
-    ZSTD_CCtx *compressor;
+    ZSTD_CCtx *compressor; /* NULL until a block is compressed. */
     /* Previous size of a reused spare file, or 0. */
     size_t old_bytes;
 };
@@ -126,7 +126,8 @@ static void writer_free(struct kap_checkpoint_writer *w)
     (void)kap_hash_end(w->hash);
     kap_buf_done(&w->block);
     kap_buf_done(&w->compressed);
-    ZSTD_freeCCtx(w->compressor);
+    if (w->compressor) /* An idle server has only small states, and need not load the library's code. */
+        ZSTD_freeCCtx(w->compressor);
     kap_free(w->path);
     kap_free(w->task);
     kap_free(w);
@@ -185,7 +186,6 @@ enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint6
     w->fingerprint = fingerprint;
     w->task = kap_strndup(task.p, task.n);
     w->hash = kap_hash_new();
-    w->compressor = ZSTD_createCCtx();
     w->header_bytes = measure_header(w);
     *ret = KAP_STEAL(w);
     return KAP_OK;
@@ -195,6 +195,8 @@ enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint6
 static enum kap_status compress_block(struct kap_checkpoint_writer *w, struct kap_error *err)
 {
     const size_t capacity = ZSTD_compressBound(w->block.n);
+    if (!w->compressor)
+        w->compressor = ZSTD_createCCtx();
     kap_buf_reset(&w->compressed);
     char *out = kap_buf_reserve(&w->compressed, sizeof(uint32_t) + capacity);
     const size_t n = w->compressor ? ZSTD_compressCCtx(w->compressor, out + sizeof(uint32_t), capacity, w->block.p,
