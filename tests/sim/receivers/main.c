@@ -459,6 +459,12 @@ TEST(an_incident_pages_again_after_an_outdated_acknowledgement)
     play_seed(127020847, (struct site_options){ 0 });
 }
 
+/* A page is on its way when the merge shows that the other side has acknowledged the incident. */
+TEST(a_page_from_before_a_doubt_does_not_count_as_a_new_incident)
+{
+    play_seed(129001369, (struct site_options){ 0 });
+}
+
 /* The retried page of an alert that has ended replaces an incident whose other alert is acknowledged. */
 TEST(a_replaced_incident_is_acknowledged_again)
 {

@@ -241,8 +241,8 @@ void kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notif
         kap_nflog_doubt_acknowledgement(entry);
     if (n->tag == KAP_TAG_ACKNOWLEDGEMENT || (is_latest && has_receipt(entry)))
         return;
-    if (is_success)
-        confirm_level(entry, n->level, is_latest);
+    if (is_success) /* A repetition has the tag of the request before it. */
+        confirm_level(entry, n->level, is_latest && !n->has_successor);
     /* The event of a lower source has replaced the one with the row's level. */
     if (n->result == KAP_RESULT_NONE && n->level == entry->skipped_level && n->level > entry->requested_level)
         entry->is_skipped = false;
