@@ -59,8 +59,7 @@ foreach library : [
     ['libuv', '1.43'], ['libmicrohttpd', '0.9.75'], ['gnutls', '3.7.3'], ['libcurl', '7.81'], ['sqlite3', '3.37'],
     ['jansson', '2.13'], ['yaml-0.1', '0.2.2'], ['openssl', '3.0'], ['re2', '0'],
     ['libprotobuf-c', '1.3.3'], ['libxxhash', '0.8'], ['zlib', '1.2.11'], ['libzip', '1.7.3'], ['libisal', '2.30'],
-    ['libdeflate', '1.10'], ['liblz4', '1.9.3'], ['libzstd', '1.4.8'], ['expat', '2.4.7'], ['icu-i18n', '70'],
-    ['icu-uc', '70'],
+    ['libdeflate', '1.10'], ['liblz4', '1.9.3'], ['libzstd', '1.4.8'], ['expat', '2.4.7'], ['icu-uc', '70'],
 ]
     deps += dependency(library[0], version: '>=' + library[1])
 endforeach

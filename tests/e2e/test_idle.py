@@ -17,7 +17,7 @@ from cluster import Member, requires, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 and sys.argv[2] else None
 MIB = 1 << 20
-# 59 million are counted, nearly all of them in the loader, OpenSSL and SQLite; 12 million are for the libraries of ICU.
+# Nearly all instructions of a start are in the loader, OpenSSL and SQLite.
 START_INSTRUCTIONS = 70e6
 START_SIMULATED_S = 60
 ANONYMOUS_BYTES = 8 * MIB

@@ -4,7 +4,9 @@
 
 #include "base/memory/mem.h"
 
-#include <unicode/ucal.h>
+#include <unicode/ures.h>
+
+enum { NAME_BYTES = 128 }; /* The longest name of a zone has about 30 bytes. */
 
 /* Returns the zone that people usually mean by an abbreviation such as "EST", or NULL if there is none. */
 static const char *find_region_zone(struct kap_str abbreviation)
@@ -20,20 +22,47 @@ static const char *find_region_zone(struct kap_str abbreviation)
     return NULL;
 }
 
+/* Opens a table of the Unicode CLDR in ICU's data, which the caller closes. ICU's calendar functions would read these
+ * tables too, but their library costs each server a megabyte of memory. */
+static UResourceBundle *open_table(const char *file, const char *section, const char *name, UErrorCode *status)
+{
+    UResourceBundle *table = ures_openDirect(NULL, file, status);
+    table = ures_getByKey(table, section, table, status);
+    return ures_getByKey(table, name, table, status);
+}
+
+bool kap_zone_translate_windows_name(struct kap_str name, struct kap_buf *out)
+{
+    KAP_AUTO_FREE char *key = kap_strndup(name.p, name.n);
+    char zone[NAME_BYTES];
+    int32_t n = sizeof zone;
+    UErrorCode status = U_ZERO_ERROR;
+    UResourceBundle *by_region = open_table("windowsZones", "mapTimezones", key, &status);
+    (void)ures_getUTF8StringByKey(by_region, "001", zone, &n, true, &status); /* That region is the whole world. */
+    ures_close(by_region);
+    if (U_SUCCESS(status))
+        kap_buf_addn(out, zone, (size_t)n);
+    return U_SUCCESS(status);
+}
+
 /* Appends the zone that an unknown name probably means: its abbreviation, its city, or its name in another case. */
 static void suggest_zone(struct kap_str name, struct kap_buf *out)
 {
     UErrorCode status = U_ZERO_ERROR;
-    UEnumeration *zones = ucal_openTimeZoneIDEnumeration(UCAL_ZONE_TYPE_CANONICAL, NULL, NULL, &status);
-    const char *zone = find_region_zone(name);
-    if (zone)
-        kap_buf_adds(out, zone);
-    while (out->n == 0 && (zone = uenum_next(zones, NULL, &status))) {
+    UResourceBundle *zones = open_table("keyTypeData", "typeMap", "timezone", &status);
+    const char *key = find_region_zone(name);
+    int32_t length;
+    if (key)
+        kap_buf_adds(out, key);
+    while (out->n == 0 && ures_getNextString(zones, &length, &key, &status)) {
+        KAP_AUTO_FREE char *zone = kap_strdup(key);
+        for (char *colon; (colon = strchr(zone, ':'));) /* The keys of a table cannot contain slashes. */
+            *colon = '/';
         const char *slash = strrchr(zone, '/');
         if (!kap_str_is(name, zone) && (kap_str_is_nocase(name, zone) || (slash && kap_str_is_nocase(name, slash + 1))))
             kap_buf_adds(out, zone);
     }
-    uenum_close(zones);
+    ures_close(zones);
 }
 
 enum kap_status kap_zone_load_typed(struct kap_str name, struct kap_tz **ret, struct kap_error *err)

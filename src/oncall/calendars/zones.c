@@ -5,9 +5,7 @@
 #include "oncall/calendars/recurrence.h"
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
-
-#include <unicode/ucal.h>
-#include <unicode/ustring.h>
+#include "base/time/zone_names.h"
 
 /* Limits for the changes of one zone, for the distinct names in one calendar, and for a name that is looked up outside
  * the calendar. */
@@ -134,17 +132,11 @@ static bool try_system_zone(struct kap_str name, struct cached_zone *ret)
     return name.n > 0 && kap_tz_new(name, &ret->zone, NULL) == KAP_OK;
 }
 
-/* Looks up a Windows name like "W. Europe Standard Time". ICU has the table of the Unicode CLDR for these names. */
+/* Looks up a Windows name like "W. Europe Standard Time". */
 static bool try_windows_name(struct kap_str name, struct cached_zone *ret)
 {
-    UChar windows[NAME_BYTES], id[NAME_BYTES];
-    char text[NAME_BYTES];
-    UErrorCode status = U_ZERO_ERROR;
-    int32_t n = 0;
-    u_strFromUTF8(windows, NAME_BYTES, &n, name.p, (int32_t)name.n, &status);
-    n = ucal_getTimeZoneIDForWindowsID(windows, n, NULL, id, NAME_BYTES, &status);
-    u_strToUTF8(text, NAME_BYTES, &n, id, n, &status);
-    return U_SUCCESS(status) && try_system_zone(kap_strn(text, (size_t)n), ret);
+    KAP_AUTO_BUF struct kap_buf zone = { 0 };
+    return kap_zone_translate_windows_name(name, &zone) && try_system_zone(kap_buf_str(&zone), ret);
 }
 
 /* Looks up a name like "/mozilla.org/20070129_1/Europe/Berlin", by trying the text after each slash in the system's
