@@ -441,6 +441,12 @@ TEST(an_accepted_alert_survives_the_kill_of_the_last_member)
     play_seed(101003830, (struct site_options){ 0 });
 }
 
+/* A single server is killed while it processes the points that have waited during a pause. */
+TEST(a_backlog_that_a_kill_interrupts_is_processed_again)
+{
+    play_seed(130071812, (struct site_options){ 0 });
+}
+
 /* A single server is killed some milliseconds after it has delivered a new alert. */
 TEST(a_delivered_alert_gets_its_recovery_after_a_kill)
 {

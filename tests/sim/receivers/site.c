@@ -212,7 +212,9 @@ static void kill_member(struct member *m)
     sim_crash(s->sim, m->node);
     process_kill(KAP_STEAL(m->process));
     const int64_t checkpoint_ns = m->npoints ? s->points[m->npoints - 1].time_ns - CHECKPOINT_AGE_NS : 0;
-    while (m->npoints && s->points[m->npoints - 1].time_ns > checkpoint_ns)
+    /* A checkpoint waits until its events are stored, so it has no point of a backlog that was processed just now. */
+    while (m->npoints &&
+           (s->points[m->npoints - 1].time_ns > checkpoint_ns || m->processed_ns[m->npoints - 1] == s->sim->now_ns))
         m->npoints--;
 }
 

@@ -75,6 +75,8 @@ struct member {
     /* The number of points that its tasks have processed, and the number of its starts. */
     size_t npoints;
     uint16_t nstarts;
+    /* When its tasks have processed each of these points. */
+    int64_t processed_ns[POINTS_MAX];
     /* The number of present faults of each kind, and the time since which there has been any, or 0. */
     int faults[MEMBER_FAULTS];
     int64_t faulty_since_ns;

@@ -75,8 +75,10 @@ static void process_points(struct member *m)
     struct kap_str leader;
     const struct kap_alerts *alerts = process_get_alerts(m->process);
     while (m->npoints < m->site->npoints && kap_replog_view(alerts->replog, &leader, 1) && !alerts->blocks_tasks &&
-           alerts->inbox.events.n < 100)
+           alerts->inbox.events.n < 100) {
+        m->processed_ns[m->npoints] = m->site->sim->now_ns;
         raise_event(m, &m->site->points[m->npoints++]);
+    }
 }
 
 /* --- Prometheus --- */
