@@ -108,13 +108,13 @@ class Sample:
         return self.site.members
 
     def start(self):
-        """The member that was stopped last has the only copy of the pending events. It comes when the first one leads."""
-        first, *others = self.site.members
-        wait_one_view([first.start()])
-        for member in others:
-            member.start(wait=False)  # The leader waits for their events only in its first 20 s.
+        """The member that was stopped last has the only copy of the pending events. The first one leads alone, and the
+        others join it in turn. A member that joined after the delivery of these events might have their latest one repeated."""
+        for n, member in enumerate(self.site.members, 1):
+            member.start()
+            if n < len(self.site.members):
+                wait_one_view(self.site.members[:n])
         for member in self.site.members:
-            wait_for(f'{member.hostname} answers', member.answers)
             # A start that takes long ends in the background, while the server answers already.
             wait_equal('the tasks that do not run', lambda m=member: [
                 task['id'] for task in m.get('/tasks?limit=1000')['tasks'] if task['status'] == 'enabled' and not task['executing']], [], 60)
