@@ -38,7 +38,8 @@ bool kap_zone_translate_windows_name(struct kap_str name, struct kap_buf *out)
     int32_t n = sizeof zone;
     UErrorCode status = U_ZERO_ERROR;
     UResourceBundle *by_region = open_table("windowsZones", "mapTimezones", key, &status);
-    (void)ures_getUTF8StringByKey(by_region, "001", zone, &n, true, &status); /* That region is the whole world. */
+    /* The region code "001" stands for the whole world, and selects the default zone of the name. */
+    (void)ures_getUTF8StringByKey(by_region, "001", zone, &n, true, &status);
     ures_close(by_region);
     if (U_SUCCESS(status))
         kap_buf_addn(out, zone, (size_t)n);

@@ -223,9 +223,9 @@ static void confirm_level(struct kap_nflog_entry *entry, enum kap_level level, b
     entry->possible_levels = 0;
 }
 
-/* Returns whether the result of an acknowledgement leaves the incident in another state than the entry has. A late one
- * also stops the incident with which another alert has replaced the acknowledged one. That needs no correction if a
- * request follows it, or for a contact, whose next page waits for its turn. */
+/* Returns whether the result of an acknowledgement leaves the incident in another state than the entry has. If
+ * another alert has replaced the incident meanwhile, a late acknowledgement stops the new incident. The entry needs no
+ * correction if a request follows, or if it is that of a contact, whose next page waits for its turn. */
 static bool contradicts_incident(const struct kap_nflog_entry *entry, enum kap_send_result result)
 {
     if (entry->incident == KAP_INCIDENT_ACKNOWLEDGED)
