@@ -117,6 +117,13 @@ class PlantedFaults(unittest.TestCase):
             other.holds.append(Span(0, 80, what='silence'))
             self.assertEqual(night.list_promises(), promises)
 
+    def test_each_side_of_a_partition_sends_a_change_of_a_group_once(self):
+        for fault, senders, promises in ('partition', 'abba', []), ('partition', 'aaaa', [6]), ('partition', 'abbab', [6]), ('none', 'ab', [6]):
+            night = Night(fault, 50).add(*(make_message('post-groups', 50, 2.5 + i, sender) for i, sender in enumerate(senders)))
+            other = night.record.alerts['h2.cpu'] = Alert('h2.cpu', night.alert.rule, 'h2')
+            other.holds.append(Span(0, 52, what='silence'))
+            self.assertEqual(night.list_promises(), promises, senders)
+
     def test_a_group_lists_an_acknowledged_alert_only_with_the_news_of_another(self):
         for silenced_until, promises in (80, []), (5, [5, 6]):
             night = Night().add(Message(80.5, 'post-groups', CRITICAL, 80))
