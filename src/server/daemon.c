@@ -639,6 +639,7 @@ static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
         set_mail_directory(d);
     kap_daemon_register_part(d, KAP_PART_LOCATOR);
     kap_history_set_locator_engine(d->history, d->engine);
+    kap_engine_delay_timers(d->engine, true);
     start_tasks(d); /* Tasks start before the HTTP server, so that they get every point that it accepts. */
     kap_transfer_buffer_input(d->state_transfer);
     KAP_TRY(kap_cluster_input_start(d->cluster_input, d->state_transfer, err));
@@ -660,6 +661,7 @@ static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
     KAP_TRY(kap_transfer_start(d->state_transfer, err));
     kap_daemon_register_part(d, KAP_PART_INPUTS);
     KAP_TRY(start_inputs(d, err));
+    kap_engine_delay_timers(d->engine, false);
     const bool is_reported_by_setup = d->is_setting_up;
     kap_daemon_start_setup(d);
     kap_log(KAP_LOG_INFO, "run", "started", kap_kv_s("cluster_id", d->identity.cluster_id),

@@ -116,6 +116,14 @@ static void stop_at(const char *moment)
         planted_hang();
 }
 
+/* The opening of a port. */
+int listen(int fd, int backlog)
+{
+    if (backlog > SOMAXCONN) /* Only the HTTP port has so long a queue. */
+        stop_at("before-listening");
+    return NEXT(listen)(fd, backlog);
+}
+
 static _Thread_local const char *moment_after_storing;
 
 /* The record of a request with an Idempotency-Key (api/v1/repeated_requests.c), when it is encrypted. It has the time

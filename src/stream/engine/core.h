@@ -530,6 +530,8 @@ struct kap_engine {
 
     /* The monotonic time until which kap_engine_slow_workers() has slowed the workers, or 0. */
     _Atomic int64_t slowed_until_ns;
+    /* See kap_engine_delay_timers(). */
+    _Atomic bool delays_timers;
 
     /* Wall clock time at which the series cache was last aged. */
     _Atomic int64_t aged_ns;

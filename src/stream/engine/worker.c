@@ -28,6 +28,8 @@
 
 /* The longest sleep while timers are set, because the wall clock may be changed meanwhile. */
 #define SLEEP_MAX_NS INT64_C(1000000000)
+/* The interval at which a worker with a due timer checks whether timers are still delayed. */
+#define DELAY_CHECK_NS (20 * KAP_MS)
 /* Timers are adjusted only if the wall clock is set back by more than this. A smaller step just delays them briefly. */
 #define SET_BACK_NS INT64_C(1000000000)
 /* --- Constants for the clock of a cluster --- */
@@ -321,6 +323,8 @@ static int64_t fire_timers(struct kap_worker *w)
             return at_ns;
         if (kap_engine_is_ordered(w->engine))
             return request_tick_once(w, now_ns);
+        if (w->engine->delays_timers)
+            return now_ns + DELAY_CHECK_NS;
         const int64_t began_ns = begin_work(w->engine);
         fire_task_timers(w, t, now_ns);
         end_if_failed(w, t);
@@ -328,6 +332,11 @@ static int64_t fire_timers(struct kap_worker *w)
             return now_ns;
     }
     return 0;
+}
+
+void kap_engine_delay_timers(struct kap_engine *e, bool delays)
+{
+    e->delays_timers = delays;
 }
 
 /* --- Passing points to the tasks --- */
