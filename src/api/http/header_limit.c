@@ -9,11 +9,20 @@ enum {
     INDEX_BYTES = 64,
     /* The space that the head of a response needs. */
     RESPONSE_BYTES = 512,
+    /* Before each response, the library clears the first half of the buffer. If that ended within a page, the page
+     * would have to be read, which costs a page fault (sparse_buffers.h). */
+    BUFFER_STEP_BYTES = 2 * 4096,
 };
+
+/* Returns how much of the buffer a request and the head of its response may take. */
+static size_t compute_usable_bytes(size_t max_bytes)
+{
+    return max_bytes + max_bytes / 8;
+}
 
 size_t kap_header_limit_compute_buffer(size_t max_bytes)
 {
-    return max_bytes + max_bytes / 8;
+    return (compute_usable_bytes(max_bytes) + BUFFER_STEP_BYTES - 1) / BUFFER_STEP_BYTES * BUFFER_STEP_BYTES;
 }
 
 static void report_refusal(struct kap_httpd_stats *stats)
@@ -55,7 +64,7 @@ void kap_header_limit_check_headers(struct kap_request *rq, size_t max_bytes, bo
     const int values = MHD_get_connection_values(rq->conn, MHD_HEADER_KIND | MHD_COOKIE_KIND | MHD_GET_ARGUMENT_KIND,
                                                  NULL, NULL);
     const size_t used = (head ? head->header_size : 0) + (cookies ? strlen(cookies) : 0) + (size_t)values * INDEX_BYTES;
-    if (!rq->is_head_refused && used + RESPONSE_BYTES > kap_header_limit_compute_buffer(max_bytes))
+    if (!rq->is_head_refused && used + RESPONSE_BYTES > compute_usable_bytes(max_bytes))
         refuse_request(rq, is_https, "431 Request Header Fields Too Large",
                        "the headers or cookies are too large: raise [http] max-header-size");
 }

@@ -557,6 +557,16 @@ static void add_cors(const struct kap_request *rq, struct MHD_Response *response
                             "X-HTTP-Method-Override");
 }
 
+/* Keeps browsers from guessing the type of a body, and from storing it. The response to an accepted write has none. */
+static void add_browser_headers(const struct kap_request *rq, struct MHD_Response *response)
+{
+    if (rq->status == 204 && strcmp(kap_request_method(rq), "POST") == 0)
+        return;
+    MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
+    if (!MHD_get_response_header(response, "Cache-Control"))
+        MHD_add_response_header(response, "Cache-Control", "no-store");
+}
+
 enum MHD_Result kap_request_send_response(struct kap_request *rq)
 {
     if (!rq->replied)
@@ -599,9 +609,7 @@ enum MHD_Result kap_request_send_response(struct kap_request *rq)
     const bool is_refused = rq->is_body_refused || kap_request_flags(rq) & KAP_FOR_WRITERS;
     if (rq->status == 503 && is_refused && !MHD_get_response_header(response, "Retry-After"))
         MHD_add_response_header(response, "Retry-After", "1");
-    MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
-    if (!MHD_get_response_header(response, "Cache-Control"))
-        MHD_add_response_header(response, "Cache-Control", "no-store");
+    add_browser_headers(rq, response);
     add_cors(rq, response);
     rq->is_responding = true;
     const enum MHD_Result st = MHD_queue_response(rq->conn, (unsigned)rq->status, response);

@@ -1,7 +1,7 @@
 /* Keeps the unused pages of connection buffers out of memory.
  *
  * libmicrohttpd maps a buffer for each connection, which must hold the largest permitted headers (header_limit.h). An
- * agent's request needs up to three of its nine pages, and only for a moment. But the library clears the buffer before
+ * agent's request needs up to three of its ten pages, and only for a moment. But the library clears the buffer before
  * each response and after it, which makes all pages resident, and it has no option against that.
  *
  * So the library's calls of memset() are bound to a function with the same result (library_calls.h). That leaves zeros

@@ -122,7 +122,7 @@ static void stream(void *ctx, struct kap_request *rq)
     kap_reply_stream(rq, 200, &(struct kap_stream){ .size = 3, .content_type = "text/plain", .read = countdown });
 }
 
-enum { PAGE_BYTES = 4096, BUFFER_PAGES = 9 };
+enum { PAGE_BYTES = 4096, BUFFER_PAGES = 10 };
 
 /* Responds with the number of pages of the connection's buffer that take memory. The first header is in its first page. */
 static void count_pages(void *ctx, struct kap_request *rq)
