@@ -10,6 +10,7 @@
 #include "base/numbers/random.h"
 
 #include <crypt.h>
+#include <gnutls/crypto.h>
 #include <jansson.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -96,7 +97,9 @@ void users_make_secret(char ret[USERS_HEX_DIGITS + 1])
 void users_hash_text(struct kap_str text, char ret[USERS_HEX_DIGITS + 1])
 {
     unsigned char hash[SHA256_DIGEST_LENGTH];
-    SHA256((const unsigned char *)text.p, text.n, hash);
+    /* Each request with a token needs this, and OpenSSL takes longer to look the algorithm up than to run it. */
+    if (gnutls_hash_fast(GNUTLS_DIG_SHA256, text.p, text.n, hash) != 0)
+        abort(); /* Without a hash, all secrets would be equal. */
     write_hex(hash, ret);
 }
 
