@@ -3,7 +3,7 @@
  * disk) from the older checkpoint would restore it exactly.
  *
  * The bytes that the log writes earn *credit*, which is spent on the large states, beginning with the oldest
- * checkpoint. So each is saved once the log has grown by about 1.4 times their total size, and the writing is spread
+ * checkpoint. So each is saved once the log has grown by about three times their total size, and the writing is spread
  * over the rounds. A state is saved without credit if its replay would be long, or if the log might not have all its
  * points. internal.h declares the functions. */
 #include "tasks/internal.h"
@@ -15,9 +15,9 @@ enum {
     /* A state of at least this size is large. */
     LARGE_BYTES = 8 << 10,
     /* A smaller total of large states is not worth a longer replay. */
-    MIN_TOTAL_BYTES = 4 << 20,
+    MIN_TOTAL_BYTES = 2 << 20,
     /* The bytes of credit that 100 bytes of the log earn. */
-    CREDIT_PERCENT = 70,
+    CREDIT_PERCENT = 30,
     /* A checkpoint is postponed for at most this many rounds. */
     MAX_POSTPONED_ROUNDS = 30,
     /* It is postponed for fewer rounds once there are this many points to replay: 10 minutes of 1,000 Telegraf

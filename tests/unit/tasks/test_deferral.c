@@ -67,8 +67,8 @@ TEST_WITH(a_state_is_saved_when_the_log_has_earned_its_size, make_test_dir, drop
     struct kap_error err;
     const struct kap_input_log_options options = { test_dir, UINT64_C(1) << 40, 0, &kap_clock_system };
     OK(kap_input_log_open(&options, &log, &err), &err);
-    assert_true(is_postponed(log, 1, 1000, UINT64_C(1460) << 20));
-    assert_false(is_postponed(log, 1, 1000, UINT64_C(1465) << 20));
+    assert_true(is_postponed(log, 1, 1000, UINT64_C(3410) << 20));
+    assert_false(is_postponed(log, 1, 1000, UINT64_C(3415) << 20));
     kap_input_log_close(log);
 }
 
