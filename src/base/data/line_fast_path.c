@@ -19,6 +19,7 @@
 #include "base/data/line_sorted.h"
 
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 
 #ifdef __SSE2__
 #include <emmintrin.h>
@@ -530,8 +531,8 @@ static __attribute__((noinline)) const char *parse_shuffled_line(struct kap_line
     struct kap_line_raw_field fields[KAP_LINE_FIELDS];
     uint32_t n;
     if (lp->next) { /* The series keys of such agents are often longer than what the prediction has prefetched. */
-        __builtin_prefetch((const char *)lp->next + 128);
-        __builtin_prefetch((const char *)lp->next + 192);
+        kap_prefetch((const char *)lp->next + 128);
+        kap_prefetch((const char *)lp->next + 192);
     }
 #ifdef KAP_LINE_VECTORS
     if (!end && !lp->opts->portable && has_avx2())
@@ -567,8 +568,8 @@ ALWAYS_INLINE const char *parse_line(struct kap_line_parser *lp, const char *p, 
     KAP_GROW(b->points, b->cap, b->n + 1);
     if (wanted) {
         /* This memory was last in the cache of another processor, which ran the tasks on an earlier batch. */
-        __builtin_prefetch(b->points + b->n + PREFETCH_POINTS, 1);
-        __builtin_prefetch(b->cells + b->ncells + PREFETCH_POINTS * 2, 1);
+        kap_prefetch(b->points + b->n + PREFETCH_POINTS);
+        kap_prefetch(b->cells + b->ncells + PREFETCH_POINTS * 2);
     }
     if (__builtin_expect(wanted && !lp->layout, 0))
         return parse_shuffled_line(lp, s, p, end);

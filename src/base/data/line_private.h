@@ -14,6 +14,7 @@
 #include "base/containers/buf.h"
 #include "base/data/line.h"
 #include "base/data/name_limit.h"
+#include "base/memory/prefetch.h"
 
 #include <stdatomic.h>
 #include <string.h>
@@ -142,8 +143,8 @@ static inline void kap_line_advance_series(struct kap_line_parser *lp, struct ka
     lp->last = s;
     lp->next = next_id < lp->ids->n ? lp->ids->v[next_id] : NULL;
     if (lp->next) { /* The next line is likely to need this series. */
-        __builtin_prefetch(lp->next);
-        __builtin_prefetch((const char *)lp->next + 64);
+        kap_prefetch(lp->next);
+        kap_prefetch((const char *)lp->next + 64);
     }
 }
 /* Records that the current line belongs to `s`, which was not predicted, so that `s` is predicted after the previous

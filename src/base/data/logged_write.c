@@ -12,6 +12,7 @@
 #include "base/data/logged.h"
 
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 #include "base/data/binary.h"
 #include "base/data/cell.h"
 #include "base/data/logged_change.h"
@@ -113,7 +114,7 @@ static size_t first_slot_index(const struct numbering *t, uint64_t hash)
 static void prefetch_slot(const struct numbering *t, uint64_t hash)
 {
     if (t->slots)
-        __builtin_prefetch(&t->slots[first_slot_index(t, hash)], 1);
+        kap_prefetch(&t->slots[first_slot_index(t, hash)]);
 }
 
 /* Returns the slot that has this hash, or else the free slot for it. `is_new` promises that no slot has it, which saves
@@ -281,8 +282,8 @@ static const struct run *get_run(struct kap_logged_writer *w, struct run_cache *
 /* Prefetches a series and the hash of its tags. These probably lie as far before it as those of `similar` do. */
 static inline void prefetch_series(const struct kap_series *s, const struct kap_series *similar)
 {
-    __builtin_prefetch(s);
-    __builtin_prefetch((const void *)((uintptr_t)s - (uintptr_t)similar + (uintptr_t)&similar->tags->hash));
+    kap_prefetch(s);
+    kap_prefetch((const void *)((uintptr_t)s - (uintptr_t)similar + (uintptr_t)&similar->tags->hash));
 }
 
 /* Writes the usual points from the i-th on, and returns their number. A usual point has the same time and shape as the
@@ -466,9 +467,9 @@ static __attribute__((flatten)) void put_relative_point(struct kap_logged_writer
     const uint32_t n = p->shape->n, mask_bytes = (n + 7) / 8;
     const char *baseline = w->baseline_values.p + w->baseline_offsets[number];
     /* The next points usually have the next baselines, which were last read a whole interval of their host ago. */
-    __builtin_prefetch((const void *)((uintptr_t)baseline + 192));
-    __builtin_prefetch((const void *)((uintptr_t)baseline + 256));
-    __builtin_prefetch((const void *)((uintptr_t)(w->baselines.hashes + number) + 64));
+    kap_prefetch((const void *)((uintptr_t)baseline + 192));
+    kap_prefetch((const void *)((uintptr_t)baseline + 256));
+    kap_prefetch((const void *)((uintptr_t)(w->baselines.hashes + number) + 64));
     const size_t head_offset = w->points.n;
     char *const mask_at = begin_point(w, b, p, run, make_head(number, &w->next_baseline) | KAP_LOGGED_RELATIVE);
     /* The points of a run usually change in the same fields, so no space is left for their masks. */

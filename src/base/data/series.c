@@ -8,6 +8,7 @@
 
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 #include "base/memory/small_alloc.h"
 #include "base/containers/table.h"
 #include "base/data/name_limit.h"
@@ -253,7 +254,7 @@ void kap_series_prefetch(const struct kap_series_cache *c, const uint64_t *hashe
     for (size_t i = 0; i < n; i++) {
         const uintptr_t series = (uintptr_t)kap_table_match(&c->series, hashes[i], &(size_t){ 0 });
         for (size_t line = 0; series && line < SERIES_LINES; line++)
-            __builtin_prefetch((const void *)(series + line * CACHE_LINE));
+            kap_prefetch((const void *)(series + line * CACHE_LINE));
     }
 }
 

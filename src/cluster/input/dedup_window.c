@@ -6,6 +6,7 @@
 #include "cluster/input/dedup_window_impl.h"
 
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 
 #include <stdlib.h>
 
@@ -52,7 +53,7 @@ void dedup_window_prefetch_slot(const struct kap_dedup_window *k, uint64_t hash)
 {
     const struct index_part *p = get_part(k, hash);
     if (p->slots)
-        __builtin_prefetch(&p->v[get_home_slot(p, (uint32_t)(hash >> 32))], 1);
+        kap_prefetch(&p->v[get_home_slot(p, (uint32_t)(hash >> 32))]);
 }
 
 /* Returns the slot of a hash, or the free slot where it belongs. Returns NULL if that part of the index has no slots

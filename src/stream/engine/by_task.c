@@ -9,6 +9,7 @@
 #include "stream/engine/catch_up.h"
 
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 
 /* Marks the end of the free list in `v`. */
 enum { NONE = UINT32_MAX };
@@ -104,13 +105,13 @@ static void process_listed_points(struct kap_worker *w, struct kap_task *t)
  * processor's caches. */
 static inline void prefetch_task(const struct kap_task *t)
 {
-    __builtin_prefetch(t->instance);
-    __builtin_prefetch(&t->instance->trace);
-    __builtin_prefetch(&t->instance->nodes);
+    kap_prefetch(t->instance);
+    kap_prefetch(&t->instance->trace);
+    kap_prefetch(&t->instance->nodes);
     if (!t->next_by_task)
         return;
-    __builtin_prefetch(&t->next_by_task->instance);
-    __builtin_prefetch(&t->next_by_task->next_by_task);
+    kap_prefetch(&t->next_by_task->instance);
+    kap_prefetch(&t->next_by_task->next_by_task);
 }
 
 void kap_by_task_run_all(struct kap_worker *w)
@@ -180,9 +181,9 @@ void kap_by_task_run_current(struct kap_worker *w)
  * caches. */
 static inline void prefetch_point(const struct kap_line_batch *b, const struct kap_line_point *p)
 {
-    __builtin_prefetch(p->series);
+    kap_prefetch(p->series);
     if (b->cells)
-        __builtin_prefetch(b->cells + p->first_cell);
+        kap_prefetch(b->cells + p->first_cell);
 }
 
 void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t point)
@@ -191,7 +192,7 @@ void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t
     if (to->branch->task != q->current_task)
         switch_task(w, to->branch->task);
     prefetch_point(w->batch, &w->batch->points[point]);
-    __builtin_prefetch(to->group);
+    kap_prefetch(to->group);
     kap_by_task_set_entry(&q->latest[q->nlatest++], to, to->branch->node->gn, point);
     if (q->nlatest == q->latest_limit)
         kap_by_task_run_current(w);

@@ -301,8 +301,8 @@ void kap_engine_drain(struct kap_engine *e);
 /* Slows the workers for the next `lag_ns`, because another thread is so far behind, and urgently needs processor time.
  * The longer that is, the slower they run, but they never stop. Any thread may call it. */
 void kap_engine_slow_workers(struct kap_engine *e, int64_t lag_ns);
-/* Sets whether due timers wait. They do while a starting server cannot receive points yet, because nodes would take that
- * time for a silence of the hosts. They then fire late, which nodes treat like a pause. Any thread may call it. */
+/* Sets whether due timers wait. They do while a starting server cannot receive points yet, because nodes would take
+ * that time for a silence of the hosts. They then fire late, which nodes treat like a pause. Any thread may call it. */
 void kap_engine_delay_timers(struct kap_engine *e, bool delays);
 
 /* Registers `fn` to receive the points of some databases and retention policies, for stream recordings. It is called on

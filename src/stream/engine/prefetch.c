@@ -5,6 +5,7 @@
 #include "stream/engine/core.h"
 
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 
 /* Only the first nodes of a task are prefetched, as a point may not reach the others. */
 enum { NODES_MAX = 8, CACHE_LINE = 64 };
@@ -12,7 +13,7 @@ enum { NODES_MAX = 8, CACHE_LINE = 64 };
 static inline void prefetch_range(const void *from, size_t bytes)
 {
     for (uintptr_t at = (uintptr_t)from / CACHE_LINE * CACHE_LINE; at < (uintptr_t)from + bytes; at += CACHE_LINE)
-        __builtin_prefetch((const void *)at);
+        kap_prefetch((const void *)at);
 }
 
 /* Lists the nodes with group states that most points reach, and returns their number. */
@@ -24,7 +25,7 @@ static size_t list_nodes(const struct kap_instance *s, const struct kap_node *re
     for (size_t i = 1; i < KAP_MIN(s->n, (size_t)NODES_MAX); i++) {
         const struct kap_node *node = &s->nodes[i];
         prefetch_range(node->state, node->run->state_size);
-        __builtin_prefetch(node->out);
+        kap_prefetch(node->out);
         if (node->nby_index)
             ret[n++] = node;
         if (node->run->interval_ns) /* Most points end in a node such as a window. */
@@ -54,8 +55,8 @@ void kap_prefetch_task_points(const struct kap_instance *s, const struct kap_lin
         prefetch_range(kap_series_tags(series), sizeof(struct kap_tags) + ntags * sizeof(struct kap_tag));
         indexes[i] = v[i].group ? v[i].group->index : UINT32_MAX;
         for (size_t k = 0; k < nnodes && indexes[i] < nodes[k]->nby_index; k++) {
-            __builtin_prefetch((const void *)&nodes[k]->by_index[indexes[i]]);
-            __builtin_prefetch(&nodes[k]->arrivals_s[indexes[i]]);
+            kap_prefetch((const void *)&nodes[k]->by_index[indexes[i]]);
+            kap_prefetch(&nodes[k]->arrivals_s[indexes[i]]);
         }
     }
     for (uint32_t i = 0; i < n; i++) {

@@ -7,6 +7,7 @@
 #include "stream/engine/core.h"
 
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 #include "base/memory/small_alloc.h"
 
 /* The process's memory is measured once for this many series. */
@@ -198,7 +199,7 @@ void kap_routes_prefetch(const struct kap_routes *all, const struct kap_line_bat
     for (size_t i = 0; i < b->n; i++) {
         const uint32_t id = b->points[i].series_id;
         if (id < all->n)
-            __builtin_prefetch((const void *)all->v[id].groups);
+            kap_prefetch((const void *)all->v[id].groups);
     }
 }
 

@@ -16,6 +16,7 @@
 #include "base/daemon/problems.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 #include "base/threads/activity.h"
 #include "base/threads/thread.h"
 #include "base/time/duration.h"
@@ -460,10 +461,10 @@ static size_t queue_for_current_task(struct kap_worker *w, const struct kap_line
             node = to.branch->node->gn;
         }
         to.group = r->group;
-        __builtin_prefetch(points[i].series); /* The task will read the series and the group when it runs. */
-        __builtin_prefetch(to.group);
+        kap_prefetch(points[i].series); /* The task will read the series and the group when it runs. */
+        kap_prefetch(to.group);
         /* Another processor has written the points, so they are not in this one's caches. */
-        __builtin_prefetch(&points[KAP_MIN(i + POINTS_AHEAD, b->n)]);
+        kap_prefetch(&points[KAP_MIN(i + POINTS_AHEAD, b->n)]);
         kap_by_task_set_entry(next++, &to, node, (uint32_t)i);
     }
     q->nlatest = (uint32_t)(next - q->latest);

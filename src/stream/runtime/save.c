@@ -12,6 +12,7 @@
 
 #include "base/logging/invariant.h"
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 #include "base/data/binary.h"
 #include "stream/runtime/kept_nodes.h"
 #include "stream/runtime/plan.h"
@@ -356,19 +357,19 @@ static void prefetch_groups(const struct kap_node *n, uint32_t at)
     enum { TAGS_AHEAD = 6, GROUP_AHEAD = 12, STATE_AHEAD = 18, CACHE_LINE = 64 };
     if (at + STATE_AHEAD >= n->norder)
         return;
-    __builtin_prefetch(kap_node_group_at(n, at + STATE_AHEAD));
+    kap_prefetch(kap_node_group_at(n, at + STATE_AHEAD));
     const struct kap_group_state *gs = kap_node_group_at(n, at + GROUP_AHEAD);
     if (gs) {
-        __builtin_prefetch(&gs->group->tags);
-        __builtin_prefetch(gs->data + n->run->group_size);
+        kap_prefetch(&gs->group->tags);
+        kap_prefetch(gs->data + n->run->group_size);
     }
     gs = kap_node_group_at(n, at + TAGS_AHEAD);
     const struct kap_saving *sv = n->instance->saving;
     if (gs && !(sv->group_numbers && gs->group->index < sv->group_limit && sv->group_numbers[gs->group->index])) {
-        __builtin_prefetch(gs->group->tags);
+        kap_prefetch(gs->group->tags);
         const char *text = (const char *)(gs->group->tags->v + gs->group->dims->n);
-        __builtin_prefetch(text);
-        __builtin_prefetch((const void *)((uintptr_t)text + CACHE_LINE));
+        kap_prefetch(text);
+        kap_prefetch((const void *)((uintptr_t)text + CACHE_LINE));
     }
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/daemon/problems.h"
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 #include "base/time/duration.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"
@@ -49,6 +50,8 @@ struct table {
     uint32_t slots, n;
     /* The index of the entry that each group has used last, at the group's index modulo the capacity of `v`. */
     uint32_t *predictions;
+    /* The index after the entry that find_in_order() has returned last. */
+    uint32_t next;
     /* The run of each entry of `v`. It is NULL until a point is old. */
     struct old_run *runs;
     /* The time at which silent series were last deleted. */
@@ -77,18 +80,28 @@ static inline struct entry *find_entry(const struct table *t, uint64_t key)
     return found ? &t->v[found - 1] : NULL;
 }
 
+/* Like find_entry(), but first tries the entry after the previous result. That is right if the series arrive in the
+ * same order as at first, whatever their groups are. */
+static inline struct entry *find_in_order(struct table *t, uint64_t key)
+{
+    struct entry *e = t->next < t->n && t->v[t->next].key == key ? &t->v[t->next] : find_entry(t, key);
+    if (e)
+        t->next = (uint32_t)(e - t->v) + 1;
+    return e;
+}
+
 /* Returns the entry with this key, or NULL. It first tries the entry with the group's index, which is right if each
  * group has one series, and then the one that the group `g` has used last. `g` may be NULL. */
-static inline struct entry *find_in_group(const struct table *t, const struct kap_group *g, uint64_t key)
+static inline struct entry *find_in_group(struct table *t, const struct kap_group *g, uint64_t key)
 {
     if (!g || t->n == 0)
-        return find_entry(t, key);
+        return find_in_order(t, key);
     if (g->index < t->n && t->v[g->index].key == key)
         return &t->v[g->index];
     uint32_t *prediction = &t->predictions[g->index & (t->slots / 2 - 1)];
     if (t->v[*prediction].key == key)
         return &t->v[*prediction];
-    struct entry *e = find_entry(t, key);
+    struct entry *e = find_in_order(t, key);
     if (e)
         *prediction = (uint32_t)(e - t->v);
     return e;
@@ -223,7 +236,7 @@ void kap_series_times_prefetch(const struct kap_series_times *t, uint32_t group_
 {
     const struct table *table = &t->table;
     if (group_index < table->n)
-        __builtin_prefetch(&table->v[group_index]);
+        kap_prefetch(&table->v[group_index]);
 }
 
 bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, const struct kap_point *p)

@@ -8,6 +8,7 @@
 #include "stream/runtime/window_ring.h"
 #include "base/time/duration.h"
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 #include "base/memory/small_alloc.h"
 #include "stream/runtime/other_fields.h"
 #include "stream/runtime/point_counts.h"
@@ -445,19 +446,19 @@ void kap_ring_prefetch(const struct kap_ring *r)
     const struct kap_ring_chunk *c = r->last;
     if (!c)
         return;
-    __builtin_prefetch(&c->extra);
-    __builtin_prefetch(&c->column.present, 1);
-    __builtin_prefetch(c->column.v + r->last_n, 1);
+    kap_prefetch(&c->extra);
+    kap_prefetch(&c->column.present);
+    kap_prefetch(c->column.v + r->last_n);
     if (r->counts) { /* Most points of a folded ring touch nothing else. */
-        __builtin_prefetch(r->counts, 1);
-        __builtin_prefetch(r->counts->v + r->n, 1);
+        kap_prefetch(r->counts);
+        kap_prefetch(r->counts->v + r->n);
         return;
     }
     if (!r->others)
         return;
-    __builtin_prefetch(c->extra);
-    __builtin_prefetch(r->others->rows + CACHE_LINE);
-    __builtin_prefetch(r->others->rows + r->others->to, 1);
+    kap_prefetch(c->extra);
+    kap_prefetch(r->others->rows + CACHE_LINE);
+    kap_prefetch(r->others->rows + r->others->to);
 }
 
 /* The fast path handles the usual point: it has the same field as the previous one, follows at the same interval, and
@@ -672,7 +673,7 @@ bool kap_ring_next_span(const struct kap_ring *r, const struct kap_sym *key, str
         return false;
     /* Prefetch the next chunk. Chunks are far apart in memory, so the processor does not do that by itself. */
     for (size_t at = 0; c->next && at < count_chunk_bytes(CHUNK); at += CACHE_LINE)
-        __builtin_prefetch((const char *)c->next + at);
+        kap_prefetch((const char *)c->next + at);
     const uint32_t skip = c == r->first ? r->skip : 0;
     *span = (struct kap_ring_span){ .chunk = c,
                                     .v = find_column(c, key, get_live_mask(r, c))->v + skip,

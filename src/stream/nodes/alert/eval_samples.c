@@ -4,6 +4,7 @@
 #include "stream/nodes/alert/eval_samples_impl.h"
 
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 #include "base/time/duration.h"
 #include "stream/nodes/alert/measure.h"
 #include "stream/runtime/window_ring.h"
@@ -293,7 +294,7 @@ void kap_eval_samples_prefetch(const struct kap_eval_samples *samples, uint32_t 
     kap_table_prefetch(&samples->store->series, (uint64_t)group_index + GROUPS_AHEAD);
     const char *s = kap_table_match(&samples->store->series, group_index, &(size_t){ 0 });
     for (size_t offset = 0; s && offset < USUAL_SERIES_BYTES; offset += CACHE_LINE)
-        __builtin_prefetch(s + offset);
+        kap_prefetch(s + offset);
 }
 
 uint32_t kap_eval_samples_add_rows(struct kap_eval_samples *samples, const struct kap_rows *rows, const uint8_t *levels)

@@ -24,6 +24,7 @@
 #include "stream/nodes/windows/window.h"
 
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/aggregates/reduce.h"
 #include "stream/engine/control_entries.h"
@@ -746,9 +747,9 @@ static inline void prefetch_after(void *const *gs, uint32_t k, uint32_t n)
     enum { RING_AHEAD = 4, GROUP_AHEAD = 8 };
     if (k + GROUP_AHEAD < n) {
         const struct group *g = gs[k + GROUP_AHEAD];
-        __builtin_prefetch(g);
-        __builtin_prefetch(&g->ring.last);
-        __builtin_prefetch(&g->charged);
+        kap_prefetch(g);
+        kap_prefetch(&g->ring.last);
+        kap_prefetch(&g->charged);
     }
     if (k + RING_AHEAD < n)
         kap_ring_prefetch(&((const struct group *)gs[k + RING_AHEAD])->ring);

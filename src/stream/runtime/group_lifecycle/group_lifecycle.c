@@ -6,6 +6,7 @@
 
 #include "alerts/state/lifecycle/retirements.h"
 #include "base/memory/mem.h"
+#include "base/memory/prefetch.h"
 #include "base/time/gotime.h"
 
 /* The number of scans within the time of forget-groups-after. */
@@ -126,12 +127,26 @@ static int64_t follow_group(struct kap_instance *s, struct kap_group *g, int64_t
     return expires_ns > now_ns ? KAP_MIN(next_ns, expires_ns) : next_ns;
 }
 
+/* Prefetches a later group of the list, and the states of a nearer one, as a check mostly waits for memory. */
+static void prefetch_later_groups(const struct kap_instance *s, struct group_list list, size_t at)
+{
+    enum { STATES_AHEAD = 8, GROUP_AHEAD = 16 };
+    if (at + GROUP_AHEAD >= list.n)
+        return;
+    kap_prefetch(list.v[at + GROUP_AHEAD]);
+    const uint32_t index = list.v[at + STATES_AHEAD]->index;
+    for (const struct kap_node *n = s->nodes; n < s->nodes + kap_instance_count_nodes(s); n++)
+        if (index < n->nby_index && (n == s->tracker || n->run->check_silence))
+            kap_prefetch(n->by_index[index]);
+}
+
 static void follow_due_groups(struct kap_instance *s, int64_t now_ns)
 {
     struct tracker *t = s->tracker->state;
     const struct group_list list = kap_due_groups_take(&t->due, s, now_ns);
     kap_former_alerts_review(s, list, now_ns);
     for (size_t i = 0; i < list.n; i++) {
+        prefetch_later_groups(s, list, i);
         kap_lifecycle_end_if_retired(s, list.v[i], now_ns);
         const int64_t due_ns = follow_group(s, list.v[i], kap_time_truncate(now_ns, KAP_MINUTE));
         if (due_ns < TIME_MAX_NS)
