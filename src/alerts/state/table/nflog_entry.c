@@ -112,7 +112,7 @@ bool kap_nflog_begin_episode(struct kap_nflog_entry *entry)
     if (!kap_nflog_has_level(entry, KAP_LEVEL_OK))
         return true;
     if (kap_nflog_is_pending(entry)) {
-        kap_nflog_note_possible_levels(entry, 0);
+        kap_nflog_note_possible_levels(entry, 0); /* The confirmed level remains a possible one. */
         entry->confirmed_level = KAP_LEVEL_OK;
         return true;
     }
@@ -188,7 +188,7 @@ static void set_result_time(struct kap_nflog_entry *entry, int64_t wall_ns)
     entry->result_delay = (uint16_t)KAP_MIN(delay, (int64_t)INT16_MAX); /* The encoding has 15 bits. */
 }
 
-/* The receipt of a failed call may overtake the result that the service has accepted the call. */
+/* The provider's report that a call has failed may overtake its response that it has accepted the call. */
 static bool has_receipt(const struct kap_nflog_entry *entry)
 {
     return entry->is_unanswered && entry->result == KAP_RESULT_REFUSED;
@@ -243,7 +243,7 @@ void kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notif
         return;
     if (is_success) /* A repetition has the tag of the request before it. */
         confirm_level(entry, n->level, is_latest && !n->has_successor);
-    /* The event of a lower source has replaced the one with the row's level. */
+    /* The event of a source with a less severe level has replaced the one with the row's level. */
     if (n->result == KAP_RESULT_NONE && n->level == entry->skipped_level && n->level > entry->requested_level)
         entry->is_skipped = false;
     /* Events of different series may have equal tags, so an earlier one may have been taken for the latest request. */

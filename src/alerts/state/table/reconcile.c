@@ -232,6 +232,7 @@ static void reconcile_row(struct kap_reconcile *v)
         log_decisions(v);
         kap_groups_index_open_incidents(v);
         kap_row_set_timer(v->ts, v->alert, v->now_ns + KAP_S);
+        kap_reconcile_done(v);
         return;
     }
     (void)kap_due_assume_nflog(v->ts, v->alert, v->now_ns); /* A row that was stored without a log gets one. */

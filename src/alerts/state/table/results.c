@@ -73,7 +73,8 @@ static bool may_have_lost_delivery(const struct kap_topics *ts, const struct kap
 }
 
 /* A message may arrive after its row has begun a new episode, or was rebuilt from its event, without the entry of a
- * contact or a group. These are owed the recovery. A contact gets its address then. Returns NULL for other handlers. */
+ * contact or a group. These are owed the recovery, for which a contact's address is looked up. Returns NULL for other
+ * handlers. */
 static struct kap_nflog_entry *add_entry_for_result(struct kap_active_alert *o, const struct kap_notification_result *n)
 {
     const struct kap_sym *id = kap_sym(n->handler);

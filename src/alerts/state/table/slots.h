@@ -1,9 +1,11 @@
 /* A *slot* is one incident at a service, which the entries of several rows and handlers may share. The service has one
  * for an address and a key, whichever topics and tasks report the event ID. So only the last of its alerts sends the
- * recovery, and a request for one of them changes the incident of all. The members of a group form a slot too.
+ * recovery, and a request for one of them changes the incident of all. The alerts of one grouped message form a slot
+ * too.
  *
- * Slots are not stored, but found through the index of the rows with pinned destinations. A *holder* is another open
- * alert that the incident was sent. Threads: the caller holds the lock of the topics. */
+ * Slots are not stored, but found through the index of the rows with *pinned* destinations, which are owed a recovery
+ * even if their handler is removed. A *holder* is another open alert that was sent to the same incident. Threads: the
+ * caller holds the lock of the topics. */
 #ifndef KAP_ALERTS_STATE_SLOTS_H
 #define KAP_ALERTS_STATE_SLOTS_H
 
@@ -38,7 +40,7 @@ const struct kap_handler_type *kap_topics_find_type_of(const struct kap_topics *
 /* Returns whether the entry's service has one incident for each event ID. `h` may be NULL. */
 bool kap_nflog_has_incidents(const struct kap_topics *ts, const struct kap_nflog_entry *r, const struct kap_handler *h);
 /* Sets the timers of the rows that may share an incident or a page with this changed row, if one of the two has ended.
- * The recovery of one waits for the results of the other, and its pages may have stood for the other's. */
+ * The recovery of one waits for the results of the other, and one page may have covered both. */
 void kap_slots_wake_rows(struct kap_topics *ts, const struct kap_active_alert *o);
 /* Call this for a merged row. If it shares an incident with another row and one of them has ended, each side may have
  * closed that incident, or left it to an alert that has ended on the other side. */
