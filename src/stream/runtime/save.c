@@ -612,7 +612,14 @@ static enum kap_status load_group(struct kap_instance *s, const struct group_rec
     struct kap_group *g = earlier->group;
     if (kap_node_has_group(n, g))
         s->arrival_s = KAP_MAX(s->arrival_s, n->arrivals_s[g->index]);
-    return n->run->load(n, n->state, kap_node_group_state(n, g), g, r->blob, err);
+    void *gs = kap_node_group_state(n, g);
+    KAP_TRY(n->run->load(n, n->state, gs, g, r->blob, err));
+    /* Release 0.7.0 saved no annexes for most tasks. The points of a window then show when they arrived, so that they
+     * do not count as newer than the end of their alert. */
+    const int64_t latest_ns = r->generation == 0 && n->run->latest_ns ? n->run->latest_ns(n->state, gs) : 0;
+    if (latest_ns >= KAP_S && latest_ns / KAP_S < n->arrivals_s[g->index])
+        n->arrivals_s[g->index] = (uint32_t)(latest_ns / KAP_S);
+    return KAP_OK;
 }
 
 /* A decoded annex. */

@@ -51,6 +51,12 @@ class Bursts(unittest.TestCase):
 
 class EndedAlerts(unittest.TestCase):
     def test_the_last_window_reopens_an_alert_only_with_newer_points_or_a_higher_level(self):
+        self.end_alerts(restarts=False)
+
+    def test_that_also_holds_after_a_restart(self):
+        self.end_alerts(restarts=True)
+
+    def end_alerts(self, restarts):
         def list_levels():
             return {host: [d.event['level'] for d in sink.all() if d.event['id'] == host] for host in ('dead', 'newer', 'worse')}
         sink = Sink()
@@ -66,8 +72,12 @@ class EndedAlerts(unittest.TestCase):
         wait_equal('the alerts', list_levels, dict.fromkeys(('dead', 'newer', 'worse'), ['WARNING']))
         time.sleep(1)  # Arrivals are recorded in whole seconds.
         server.client('kapacitor', 'alert', 'end', 't/dead', 't/newer', 't/worse')
+        if restarts:
+            wait_delivered([server])
+            server.stop()
+            server.start()
         server.write(f'm,host=newer v=7 {now}')
-        wait_equal('the windows close', lambda: server.get('/tasks/load')['stats']['node-stats']['alert4']['collected'], 6, 90)
+        wait_equal('the windows close', lambda: server.get('/tasks/load')['stats']['node-stats']['alert4']['collected'], 3 if restarts else 6, 90)
         wait_delivered([server])
         wait_equal('the events', list_levels,
                    {'dead': ['WARNING', 'OK'], 'newer': ['WARNING', 'OK', 'WARNING'], 'worse': ['WARNING', 'OK', 'CRITICAL']})

@@ -536,6 +536,24 @@ void alert_inherit_event(struct kap_node *n, const struct state *s, struct group
     a->is_inherited = true;
 }
 
+/* Returns whether the data of the present message had arrived before the alert table made this recovery. The recovery's
+ * time is that of the clock, unless the alert's latest event was dated later. */
+static bool precedes_end(const struct kap_node *n, const struct alerted *a, const struct latest_event *end)
+{
+    const int64_t arrival_s = n->instance->arrival_s;
+    return arrival_s && end->time_ns - 1 > a->last_ns && (arrival_s + 1) * KAP_S <= end->time_ns &&
+           end->time_ns <= kap_node_now(n);
+}
+
+/* Returns true if the restored state has an open alert, which the table has ended after the data of the present message
+ * had arrived. A window may still hold such data. */
+static bool awaits_end(const struct kap_node *n, const struct state *s, const struct group *g,
+                       const struct latest_event *known)
+{
+    return g->is_restored && g->kind == ALERTED && g->event_level != KAP_LEVEL_OK && s->table_ends &&
+           known->level == KAP_LEVEL_OK && known->time_ns != INT64_MIN && precedes_end(n, g->alerted, known);
+}
+
 bool alert_sync_with_topic(struct kap_node *n, const struct state *s, struct group *g, const struct kap_group *kg,
                            struct kap_str id, int64_t time_ns)
 {
@@ -553,6 +571,10 @@ bool alert_sync_with_topic(struct kap_node *n, const struct state *s, struct gro
         return true;
     if (!g->is_restored && is_about_to_end(s, &known)) {
         alert_ensure_alerted(n, s, g)->was_ended = true;
+        return true;
+    }
+    if (awaits_end(n, s, g, &known)) {
+        g->alerted->seen_ends = *s->table_ends - 1; /* So alert_follow_table_end() handles it, as without a restart. */
         return true;
     }
     if (!is_behind_topic(g, &known)) {
@@ -627,15 +649,6 @@ bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, co
 }
 
 /* --- Alerts that end without an event of the node --- */
-
-/* Returns whether the data of the present message had arrived before the alert table made this recovery. The recovery's
- * time is that of the clock, unless the alert's latest event was dated later. */
-static bool precedes_end(const struct kap_node *n, const struct alerted *a, const struct latest_event *end)
-{
-    const int64_t arrival_s = n->instance->arrival_s;
-    return arrival_s && end->time_ns - 1 > a->last_ns && (arrival_s + 1) * KAP_S <= end->time_ns &&
-           end->time_ns <= kap_node_now(n);
-}
 
 bool alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                             int64_t time_ns)

@@ -1,6 +1,8 @@
 /* A state that is saved at any point and loaded into a new task continues without a difference. */
 #include "soak.h"
 #include "stream/nodes/script.h"
+#include "base/time/duration.h"
+#include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/supplements.h"
 
@@ -298,6 +300,37 @@ TEST(a_group_is_named_once_unless_a_member_runs_the_previous_release)
     assert_int_equal(count_occurrences(&snapshot, "server01"), 1);
     assert_int_equal(count_occurrences(&for_older, "server01"), 5);
     kap_runner_free(rig);
+}
+
+/* Gives the annex of the node with this number an unknown version, so that it is skipped. */
+static void hide_annex(struct kap_buf *snapshot, uint8_t number)
+{
+    enum { VERSION_AT = 29 };
+    const char head[] = { 'G', 0, 0, 0, 0, (char)number, 0, 0, 0x40 };
+    char *record = memmem(snapshot->p, snapshot->n, head, sizeof head);
+    assert_non_null(record);
+    record[VERSION_AT] = 99;
+}
+
+TEST(a_window_without_saved_arrivals_takes_the_time_of_its_newest_point)
+{
+    enum { WINDOW = 2, WRITTEN_S = 2000, LOADED_S = 3000 };
+    static const char windowed[] = "stream|from()|window().period(1h).every(1h)|mean('v')";
+    for (int has_annex = 0; has_annex <= 1; has_annex++) {
+        KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
+        struct kap_runner *first, *second;
+        struct kap_error err;
+        OK(script_open(windowed, WRITTEN_S * KAP_S, &first, &err), &err);
+        OK(script_open(windowed, LOADED_S * KAP_S, &second, &err), &err);
+        script_write(first, "m v=1 1000000000000\n");
+        kap_runner_save(first, &snapshot);
+        if (!has_annex)
+            hide_annex(&snapshot, WINDOW);
+        OK(kap_instance_load(kap_runner_instance(second), kap_buf_str(&snapshot), false, &err), &err);
+        assert_int_equal(kap_runner_instance(second)->nodes[WINDOW].arrivals_s[0], has_annex ? WRITTEN_S : 1000);
+        kap_runner_free(first);
+        kap_runner_free(second);
+    }
 }
 
 /* Damaged snapshots are errors, never worse. */
