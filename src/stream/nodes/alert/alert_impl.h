@@ -251,6 +251,8 @@ struct usable_data {
     bool is_renewal_due;
     /* No usable point was OK shortly before the alert, so its field may exist only during a failure. */
     bool began_without_ok;
+    /* All gaps since the last OK message were about equally long. */
+    bool keeps_rhythm_of_ok;
 };
 
 /* The extra state of an event ID that is not OK, or whose node detects flapping. */

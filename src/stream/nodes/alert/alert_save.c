@@ -235,7 +235,7 @@ static void save_data_of_id(void *ctx, const struct group *state)
         return;
     kap_snap_i64(&w->snap, d->unusable_ns);
     kap_snap_i64(&w->snap, d->pause_ns);
-    kap_snap_byte(&w->snap, d->began_without_ok);
+    kap_snap_byte(&w->snap, (uint8_t)(d->began_without_ok | d->keeps_rhythm_of_ok << 1));
 }
 
 /* Writes the data of the current event ID first, if its alert is open, and then those of the other IDs. */
@@ -274,7 +274,9 @@ static void load_data(const struct state *s, const struct group *g, const struct
         if (r->version == PAUSES_VERSION) {
             d.unusable_ns = clamp_time(kap_snap_get_i64(r), TIME_MAX_NS);
             d.pause_ns = clamp_time(kap_snap_get_i64(r), GAP_MAX_NS);
-            d.began_without_ok = kap_snap_get_byte(r) != 0;
+            const uint8_t flags = kap_snap_get_byte(r);
+            d.began_without_ok = flags & 1;
+            d.keeps_rhythm_of_ok = flags & 2;
         }
         struct alerted *a = is_current ? g->alerted : NULL;
         for (size_t at = 0; !is_current && (a = kap_table_match(&others, id, &at)) && a->id != id;)

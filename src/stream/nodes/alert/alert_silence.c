@@ -170,13 +170,19 @@ void alert_note_unusable(struct kap_node *n, struct group *g, const struct kap_g
     d->routine_gap_ns = 0;
 }
 
+static bool equals_previous_pause(const struct usable_data *d, int64_t pause_ns)
+{
+    return llabs(pause_ns - d->pause_ns) <= d->pause_ns / PAUSE_TOLERANCE_DIVISOR;
+}
+
 /* Returns whether a pause of this length separates two failures. It does not if it is as long as the one before, which
- * shows a field that is just rarer than the others. A field that was there while all was well may be missing by
- * accident, so its pause must be long enough to make the alert silent. */
+ * shows a field that is just rarer than the others. But a job may also fail every night, so long pauses show that only
+ * if the field was OK at the same rhythm. A field that was there while all was well may be missing by accident, so its
+ * pause must be long enough to make the alert silent. */
 static bool separates_failures(const struct kap_node *n, const struct kap_group *kg, const struct usable_data *d,
                                int64_t pause_ns)
 {
-    if (llabs(pause_ns - d->pause_ns) <= d->pause_ns / PAUSE_TOLERANCE_DIVISOR)
+    if (equals_previous_pause(d, pause_ns) && (pause_ns < OUTAGE_MIN_NS || d->keeps_rhythm_of_ok))
         return false;
     const int64_t usual_ns = kap_tracker_get_usual_pause(n->instance->tracker, kg);
     return d->began_without_ok || pause_ns >= KAP_MAX(usual_ns, MISSED_REPORTS * d->interval_ns);
@@ -191,6 +197,7 @@ static bool end_pause(const struct kap_node *n, const struct kap_group *kg, stru
         return false;
     const bool is_pause = d->unusable_ns && time_ns - d->unusable_ns >= REPORT_NS;
     const bool is_new_problem = is_pause && separates_failures(n, kg, d, gap_ns);
+    d->keeps_rhythm_of_ok &= equals_previous_pause(d, gap_ns);
     d->pause_ns = is_pause ? gap_ns : 0;
     d->unusable_ns = 0;
     return is_new_problem;
@@ -208,6 +215,7 @@ static struct usable_data begin_data(const struct kap_node *n, const struct grou
         .pause_ns = gap_ns,
         .arrival_s = arrival_s,
         .began_without_ok = !ok_ns || gap_ns >= kap_tracker_get_usual_pause(n->instance->tracker, kg),
+        .keeps_rhythm_of_ok = ok_ns != 0,
     };
 }
 

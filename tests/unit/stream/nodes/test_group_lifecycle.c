@@ -740,6 +740,20 @@ TEST(a_field_that_is_rarer_than_the_others_notifies_once)
     }
 }
 
+TEST(failures_at_a_regular_interval_of_hours_notify_unless_the_field_was_ok_at_that_interval)
+{
+    for (int was_ok = 0; was_ok <= 1; was_ok++) {
+        begin(FROM("'host'") LIMIT TAIL("x"));
+        EXPECT(was_ok ? LOW : NO_FIELD, 1, "");
+        for (int i = 0; i < 4; i++) {
+            EXPECT(NO_FIELD, 90, "");
+            EXPECT(HIGH, 1, was_ok && i > 1 ? "" : "CRITICAL x;");
+            assert_int_equal(is_acknowledged("x"), was_ok && i > 1);
+            acknowledge("x");
+        }
+    }
+}
+
 TEST(a_usual_field_must_be_missing_for_minutes_to_separate_two_failures)
 {
     begin(FROM("'host'") LIMIT TAIL("x"));
