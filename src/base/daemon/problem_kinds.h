@@ -374,7 +374,7 @@ KIND(TOKEN_REFUSED, "TokenRefused", "user/token", CLUSTER, CRITICAL, 0, VARIES, 
 KIND(PASSWORD_REFUSED, "PasswordRefused", "user", CLUSTER, CRITICAL, 0, VARIES, POLLED,
      "Data from the user {subject} [are/were] refused",
      "For 30 s, a program has sent points, alerts or pings with a password that no longer works. The user `anonymous` "
-     "stands for programs that [needed none](security.md#who-may-do-what) before.",
+     "stands for programs that [needed none](security.md#who-may-do-what) before, and for unknown senders of alerts.",
      "Give the program a [token](users.md#tokens) of its own, or undo the change of its user.")
 KIND(TOKENS_MISSING, "TokensMissing", "callers", MEMBER, WARNING, 0, NEVER, POLLED,
      "{host} [has/had] {subject} callers without a token",

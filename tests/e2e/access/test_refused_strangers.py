@@ -1,4 +1,5 @@
-"""A server without stored data refuses the senders that it used to accept, and pages about them. A stranger of another site pages nobody."""
+"""A server without stored data refuses the senders that it used to accept, and pages about them. Any site pages about refused alerts, but not
+about a stranger's points."""
 import json
 import pathlib
 import sys
@@ -24,6 +25,20 @@ class Strangers(unittest.TestCase):
         server, = self.enterContext(Cluster(BUILD, ('a',), f'[[slack]]\nenabled = true\nurl = "{chat.url}"\n')).start().members
         server.post('/alerts/topics/ops/handlers', {'id': 'chat', 'kind': 'slack', 'options': {'channel': 'ops'}})
         return server, messages
+
+    def test_alerts_that_keep_being_refused_page_although_the_site_has_credentials(self):
+        (server, messages), (scanned, of_scan) = self.start(), self.start()
+
+        def post_alert(to):
+            self.assertEqual(to.request('POST', '/api/v2/alerts', '[{"labels": {"alertname": "ShopDown"}}]', REMOTE)[0], 401)
+        for site in server, scanned:
+            site.post('/tokens', {'name': 'telegraf', 'permissions': ['write_points']})
+            post_alert(site)
+        post_alert(scanned)
+        wait_for('the page', lambda: post_alert(server) or messages, 60, every=1)
+        self.assertIn('from 127.0.0.1 are refused', messages[0])
+        wait_delivered([scanned])
+        self.assertEqual(of_scan, [])
 
     def test_a_refused_sender_pages_until_somebody_has_credentials(self):
         """The sites run at once, because each waits for half a minute."""

@@ -32,6 +32,8 @@ struct guest {
     /* The database of that request if it was a write, and else NULL. */
     char *database;
     bool is_local;
+    /* The refused requests include alerts or pings. */
+    bool posts_alerts;
     /* The latest accepted request, and the latest one that has sent data. */
     int64_t accepted_ns, sent_ns;
     /* The first and the latest refusal since data were last accepted, and until when the sender counts as trying. */
@@ -123,8 +125,9 @@ struct kap_user kap_guests_get_rights(const struct kap_guests *g, struct kap_req
 
 /* --- The record --- */
 
-static void note_refusal(struct guest *guest, int64_t wall_ns)
+static void note_refusal(struct guest *guest, const struct kap_request *rq, int64_t wall_ns)
 {
+    guest->posts_alerts |= (kap_request_flags(rq) & KAP_FOR_SENDERS) != 0;
     const int64_t previous_ns = KAP_MAX(guest->refused_ns, guest->sent_ns);
     const int64_t period_ns = previous_ns ? KAP_MIN(wall_ns - previous_ns, MEMORY_NS) : 0;
     if (wall_ns > guest->trying_until_ns)
@@ -158,7 +161,7 @@ void kap_guests_record(struct kap_guests *g, const struct kap_request *rq, bool 
     if (guest && is_new)
         guest->is_local = is_from_loopback(rq);
     if (guest && !is_accepted)
-        note_refusal(guest, wall_ns);
+        note_refusal(guest, rq, wall_ns);
     if (guest && is_accepted)
         guest->accepted_ns = wall_ns;
     if (guest && is_accepted && is_sending) {
@@ -177,7 +180,7 @@ void kap_guests_record_stranger(struct kap_guests *g, const struct kap_request *
     kap_lock(&g->lock);
     struct guest *guest = find_or_add(g, kap_str(key), kap_str(address), GUESTS_MAX / 2);
     if (guest)
-        note_refusal(guest, rq->start_wall);
+        note_refusal(guest, rq, rq->start_wall);
     kap_unlock(&g->lock);
 }
 
@@ -221,7 +224,7 @@ static void record_outcome(struct kap_guests *g, const struct kap_request *rq, s
     kap_lock(&g->lock);
     struct guest *guest = refusal ? find_or_add(g, kap_str(key), kap_str(name), GUESTS_MAX) : NULL;
     if (guest) {
-        note_refusal(guest, rq->start_wall);
+        note_refusal(guest, rq, rq->start_wall);
         kap_free(guest->refusal);
         guest->refusal = KAP_STEAL(refusal);
         if (database.n && !guest->database)
@@ -282,7 +285,11 @@ void kap_guests_each_refused_sender(struct kap_guests *g, int64_t wall_ns, kap_r
 
 static bool is_of_kind(const struct guest *guest, enum kap_guest_kind kind, int64_t wall_ns)
 {
-    const bool is_refused = wall_ns <= guest->trying_until_ns, is_known = guest->sent_ns || guest->is_local;
+    /* A healthy Prometheus posts nothing, so it is unknown until its first alerts are refused. Those are lost pages. */
+    const bool loses_alerts = guest->posts_alerts && !guest->refusal &&
+                              guest->refused_ns - guest->first_refused_ns >= KAP_LASTING_REFUSALS_NS;
+    const bool is_refused = wall_ns <= guest->trying_until_ns;
+    const bool is_known = guest->sent_ns || guest->is_local || loses_alerts;
     switch (kind) {
     case KAP_GUEST_ACCEPTED: return guest->accepted_ns > wall_ns - MEMORY_NS;
     case KAP_GUEST_LOCAL_SENDER: return guest->is_local && guest->sent_ns > wall_ns - MEMORY_NS;

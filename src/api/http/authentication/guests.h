@@ -13,7 +13,11 @@
 #define KAP_API_HTTP_GUESTS_H
 
 #include "api/http/httpd.h"
+#include "base/time/duration.h"
 #include "config/definitions/users.h"
+
+/* Refusals cause an alert only after this time, in which a sender may be getting its token. */
+#define KAP_LASTING_REFUSALS_NS (30 * KAP_S)
 
 struct kap_guests;
 
@@ -41,7 +45,8 @@ enum kap_guest_kind {
     KAP_GUEST_ACCEPTED,
     /* The sender has sent data from this machine within a day. */
     KAP_GUEST_LOCAL_SENDER,
-    /* The sender's data are refused, although they used to be accepted or come from this machine. */
+    /* The sender's data are refused, although they used to be accepted or come from this machine. Or they are alerts,
+     * and their refusals last. */
     KAP_GUEST_LOCKED_OUT,
     /* The sender's data keep being refused, and it has never been accepted. */
     KAP_GUEST_STRANGER,

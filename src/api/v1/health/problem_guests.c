@@ -6,9 +6,6 @@
 #include "base/daemon/problems.h"
 #include "base/time/duration.h"
 
-/* A sender that is being given its token causes no alert. */
-#define ALERT_AFTER_REFUSALS_NS (30 * KAP_S)
-
 static void check_anonymous(const struct kap_api *api, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf callers = { 0 }, permissions = { 0 };
@@ -39,7 +36,7 @@ static void report_refused_writer(struct kap_str writer, const char *database, c
 static void report_refused_sender(struct kap_str sender, const char *database, const char *refusal,
                                   int64_t refused_for_ns)
 {
-    if (refused_for_ns < ALERT_AFTER_REFUSALS_NS)
+    if (refused_for_ns < KAP_LASTING_REFUSALS_NS)
         return;
     if (database)
         report_refused_writer(sender, database, refusal);
@@ -56,7 +53,7 @@ static void check_refused_guests(const struct kap_api *api, int64_t now_ns)
     KAP_AUTO_BUF struct kap_buf locked_out = { 0 }, strangers = { 0 };
     int64_t refused_for_ns = kap_guests_list(api->guests, KAP_GUEST_LOCKED_OUT, now_ns, &locked_out);
     const int64_t stranger_refused_for_ns = kap_guests_list(api->guests, KAP_GUEST_STRANGER, now_ns, &strangers);
-    if (stranger_refused_for_ns >= ALERT_AFTER_REFUSALS_NS && !kap_guests_site_has_credentials(api->guests)) {
+    if (stranger_refused_for_ns >= KAP_LASTING_REFUSALS_NS && !kap_guests_site_has_credentials(api->guests)) {
         kap_buf_addf(&locked_out, "%s%s", locked_out.n ? ", " : "", strangers.p);
         refused_for_ns = stranger_refused_for_ns;
     } else if (strangers.n) {
@@ -66,9 +63,9 @@ static void check_refused_guests(const struct kap_api *api, int64_t now_ns)
     }
     if (locked_out.n)
         kap_problem_raise(KAP_PROBLEM_PASSWORD_REFUSED, KAP_STR(KAP_ANONYMOUS),
-                          "points, alerts or pings from %s are refused, because they have no credentials",
+                          "points, alerts or pings from %s are refused, because they have no credentials that work",
                           locked_out.p);
-    if (refused_for_ns >= ALERT_AFTER_REFUSALS_NS)
+    if (refused_for_ns >= KAP_LASTING_REFUSALS_NS)
         kap_problem_limit_delay(KAP_PROBLEM_PASSWORD_REFUSED, KAP_STR(KAP_ANONYMOUS), 0);
 }
 
