@@ -331,9 +331,14 @@ static enum kap_status reset_admin(int argc, char **argv, struct kap_error *err)
         return kap_fail(err, KAP_EINVAL, "which admin? kapacitord reset-admin [-config FILE] NAME");
     KAP_TRY(load_config(&a, &config, err));
     const enum kap_status st = kap_admin_reset_request(config, a.file, &password, err);
+    const struct kap_config_root *root = kap_config_section(config, "");
+    if (st == KAP_OK)
+        fprintf(stderr,
+                "The admin %s gets this password when you reload (SIGHUP) or start the server whose data_dir is "
+                "\"%.*s\":\n",
+                a.file, KAP_STR_ARG(root->data_dir));
     kap_config_free(config);
     KAP_TRY(st);
-    fprintf(stderr, "The admin %s gets this password when you reload the server (SIGHUP) or start it:\n", a.file);
     puts(password.p);
     return KAP_OK;
 }

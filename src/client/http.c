@@ -217,6 +217,16 @@ static enum kap_status report_error_response(const struct kap_client *c, long st
                  "the server requires a login: set KAPACITOR_TOKEN, or set KAPACITOR_URL or -url to "
                  "%s://USER:PASSWORD@HOST:PORT (%s)",
                  uses_https(c) ? "https" : "http", text);
+    else if (text && status == 401 && strcmp(text, "authorization failed") == 0)
+        kap_fail(err, st,
+                 "%s: the user or the password is wrong. An admin can set a new one with `kapacitor user change`. For "
+                 "a lost "
+                 "password of the admin, run `kapacitord reset-admin NAME` on the server",
+                 text);
+    else if (text && status == 401 && strstr(text, "invalid number of segments"))
+        kap_fail(err, st,
+                 "%s: a token begins with kap_, and a password goes into the URL, as %s://USER:PASSWORD@HOST:PORT",
+                 text, uses_https(c) ? "https" : "http");
     else if (text && (status == 400 || status == 405 || strcmp(text, "Not Found") == 0) && is_server_older(c))
         kap_fail(err, st, "%s (the server runs %s, and may lack what this client of " KAP_VERSION " asks for)", text,
                  c->release);

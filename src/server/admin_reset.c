@@ -18,10 +18,14 @@ enum kap_status kap_admin_reset_request(const struct kap_config *config, const c
                                         struct kap_error *err)
 {
     const struct kap_config_root *root = kap_config_section(config, "");
-    KAP_AUTO_FREE char *path = kap_asprintf("%s/" REQUEST_FILE, root->data_dir.n ? root->data_dir.p : DATA_DIR_DEFAULT);
+    const char *data_dir = root->data_dir.n ? root->data_dir.p : DATA_DIR_DEFAULT;
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/" REQUEST_FILE, data_dir);
     KAP_AUTO_FREE char *hash = NULL;
     if (!kap_user_name_valid(kap_str(name)))
         return kap_fail(err, KAP_EINVAL, "the name of a user consists of letters, digits, '-', '.', '_' and '@'");
+    if (access(data_dir, F_OK) != 0 && errno == ENOENT)
+        return kap_fail(err, KAP_ENOTFOUND,
+                        "there is no data directory %s: name the server's settings with -config FILE", data_dir);
     KAP_TRY(kap_users_make_password(ret, &hash, err));
     KAP_AUTO_FREE char *request = kap_asprintf("{\"name\": \"%s\", \"hash\": \"%s\"}\n", name, hash);
     return kap_file_replace(path, kap_str(request), err);

@@ -298,7 +298,7 @@ class Users(Guarded):
         self.assertEqual(run('list', 'tasks', KAPACITOR_URL=f'http://root:toor-toor@{address}').returncode, 0)
         self.assertEqual(run('-url', f'http://{address}?u=root&p=toor-toor', 'list', 'tasks').returncode, 0)
         got = run('-url', f'http://root:wrong@{address}', 'list', 'tasks')
-        self.assertEqual((got.returncode, got.stderr), (3, 'Error: authorization failed\n'))
+        self.assertEqual((got.returncode, got.stderr.partition('. ')[0]), (3, 'Error: authorization failed: the user or the password is wrong'))
 
     def test_the_client_manages_users(self):
         def run(*args, password=None, by='root:toor-toor@'):

@@ -155,8 +155,9 @@ class Owner(Site):
         self.server.config.write_text(self.server.config.read_text().replace(f'":{self.server.http}"', f'"{ELSEWHERE}:{self.server.http}"'))
         self.server.http_host = ELSEWHERE
         self.server.start()
-        self.assertIn('kapacitord reset-admin NAME', self.server.request('POST', f'{API}/users', ADMIN)[1])
+        self.assertIn('kapacitord reset-admin [-config FILE] NAME', self.server.request('POST', f'{API}/users', ADMIN)[1])
         reset = subprocess.run([BUILD / 'cmd/kapacitord', 'reset-admin', '-config', self.server.config, 'root'], capture_output=True, text=True, check=True)
+        self.assertIn(str(self.server.folder / 'data'), reset.stderr)
         self.server.kill(signal.SIGHUP)
         self.server.login = 'root:' + re.search('[0-9a-f]{32}', reset.stdout)[0]
         wait_for('the admin can log in', lambda: self.server.get('/users'))

@@ -341,7 +341,10 @@ static enum kap_access refuse_route(struct kap_request *rq, const struct caller 
     if (route & KAP_FOR_BACKUPS)
         return refuse(rq, 403, "%s needs the permission backup", who);
     if (c->user.permissions == KAP_PERMIT_POST)
-        return refuse(rq, 403, "%s may only post alerts and pings", who);
+        return refuse(
+            rq, 403,
+            "%s may only post alerts and pings: reading needs the permission read_api, and responding respond_api",
+            who);
     /* The beginning of the text is that of InfluxData's Kapacitor. */
     return refuse(rq, 403, "%s does not have \"%s\" privilege for API endpoint \"%.*s\"%s", who,
                   get_privilege_name(kap_request_method(rq)), KAP_STR_ARG(path), explain_missing_permission(rq));
@@ -410,7 +413,7 @@ static const char *explain_refusal(const struct kap_auth *a, struct kap_request 
                                         "%s: this site has no admin yet, so only the owner of the server's machine may "
                                         "use it; create one there with `sudo kapacitor user add NAME -type admin`. "
                                         "If the server does not listen on localhost, run `sudo kapacitord reset-admin "
-                                        "NAME` instead, and send the server SIGHUP",
+                                        "[-config FILE] NAME` instead, and send the server SIGHUP",
                                         why);
 }
 

@@ -186,7 +186,7 @@ static bool read_owner(const struct kap_api *api, struct kap_request *rq, const 
     if (is_other_user(rq, user)) {
         if (kap_users_get(api->users, user, kap_request_arena(rq), &t->user, NULL) == KAP_OK)
             return true;
-        kap_reply_error(rq, 404, "there is no user \"%s\"", user.p);
+        kap_reply_error(rq, 404, "there is no user \"%s\": create one with `kapacitor user add`", user.p);
         return false;
     }
     t->user = (struct kap_user){ kap_request_user(rq), kap_request_is_admin(rq), login->permissions };
@@ -219,7 +219,8 @@ static bool read_permissions(struct kap_request *rq, const json_t *body, struct 
     if (!kap_body_read_permissions(rq, body, &bits, &given))
         return false;
     if ((is_admin && !user->admin) || kap_permission_names(bits & ~kap_user_expand_permissions(user), lacking)) {
-        kap_reply_error(rq, 403, "user %.*s does not have the permission %s", KAP_STR_ARG(user->name), lacking[0]);
+        kap_reply_error(rq, 403, "user %.*s does not have the permission %s: ask an admin for the token",
+                        KAP_STR_ARG(user->name), lacking[0]);
         return false;
     }
     user->admin = is_admin;
