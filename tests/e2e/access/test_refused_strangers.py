@@ -1,5 +1,7 @@
-"""A server without stored data refuses the senders that it used to accept, and pages about them. Any site pages about refused alerts, but not
-about a stranger's points."""
+"""A server without stored data refuses the senders that it used to accept, and pages about them.
+
+Any site pages about refused alerts, but not about a stranger's points.
+"""
 import json
 import pathlib
 import sys

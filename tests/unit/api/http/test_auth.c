@@ -66,7 +66,8 @@ static const struct kap_route routes[] = {
     { "GET", "/inline", inline_route, KAP_FOR_API | KAP_ROUTE_INLINE, 0 },
     { "GET", "/config", worker_route, KAP_FOR_CONFIG, 0 },
     { "GET", "/storage/backup", worker_route, 0, 0 },
-    { "POST", "/write", suspending_route, KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS, 0, "db" },
+    { "POST", "/write", suspending_route, KAP_FOR_WRITERS | KAP_ROUTE_LARGE | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS,
+      0, "db" },
     { "POST", "//write", suspending_route, KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS, 0, "db" },
     { "POST", "/send", worker_route, KAP_FOR_SENDERS, 0 },
     { "POST", "/tasks", worker_route, KAP_FOR_API, 0 },
@@ -292,17 +293,27 @@ TEST_WITH(without_an_admin_this_process_itself_may_only_send, start, stop)
     CALLS(port, "POST", "/write?db=d", "X-Forwarded-Proto: https\r\n", "m v=1", 401, NULL);
 }
 
-TEST_WITH(a_refused_job_that_runs_every_hour_is_named, start, stop)
+static void check_hourly_job(const char *path, enum kap_guest_kind kind)
 {
     KAP_AUTO_BUF struct kap_buf names = { 0 };
     for (int run = 0; run < 3; run++) {
         skipped_ns += KAP_HOUR;
-        (void)kap_guests_list(guests, KAP_GUEST_STRANGER, read_skipping_clock(NULL), &names);
+        (void)kap_guests_list(guests, kind, read_skipping_clock(NULL), &names);
         assert_int_equal(names.n, 0);
-        CALLS(port, "POST", "/kapacitor/v1/send", "X-Forwarded-For: 192.0.2.7\r\n", "x", 401, NULL);
+        CALLS(port, "POST", path, "X-Forwarded-For: 192.0.2.7\r\n", "x", 401, NULL);
     }
-    assert_true(kap_guests_list(guests, KAP_GUEST_STRANGER, read_skipping_clock(NULL), &names) >= KAP_HOUR);
+    assert_true(kap_guests_list(guests, kind, read_skipping_clock(NULL), &names) >= KAP_HOUR);
     assert_string_equal(names.p, "127.0.0.1");
+}
+
+TEST_WITH(a_refused_job_that_writes_every_hour_is_named, start, stop)
+{
+    check_hourly_job("/kapacitor/v1/write?db=d", KAP_GUEST_STRANGER);
+}
+
+TEST_WITH(a_refused_job_that_posts_alerts_every_hour_counts_as_locked_out, start, stop)
+{
+    check_hourly_job("/kapacitor/v1/send", KAP_GUEST_LOCKED_OUT);
 }
 
 TEST_WITH(the_access_log_names_the_user_and_no_password, start, stop)
