@@ -220,8 +220,7 @@ static enum kap_status report_error_response(const struct kap_client *c, long st
     else if (text && status == 401 && strcmp(text, "authorization failed") == 0)
         kap_fail(err, st,
                  "%s: the user or the password is wrong. An admin can set a new one with `kapacitor user change`. For "
-                 "a lost "
-                 "password of the admin, run `kapacitord reset-admin NAME` on the server",
+                 "a lost password of the admin, run `kapacitord reset-admin NAME` on the server",
                  text);
     else if (text && status == 401 && strstr(text, "invalid number of segments"))
         kap_fail(err, st,
