@@ -220,7 +220,7 @@ class Refusals(Site):
             return {(p['name'], p['subject'].split('/')[-1]): str(p) for p in self.server.get('/cluster/status')['problem-list']}
         self.assertEqual(send_all(), {})
         wait_equal('the problems', lambda: sorted(send_all()), [('AlertsRefused', '127.0.0.1'), ('AlertsRefused', 'prefix'),
-                                                                ('AlertsRefused', 'script'), ('TokensMissing', 'refused')], 50)
+                                                                ('AlertsRefused', 'script'), ('PasswordRefused', 'anonymous')], 50)
         problems = send_all()
         for sender, text in ('127.0.0.1', 'there is no heartbeat'), ('prefix', 'no such route'), ('script', 'gets 400: startsAt'):
             self.assertIn(text, problems['AlertsRefused', sender])
